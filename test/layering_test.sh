@@ -55,7 +55,7 @@ own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | boots
 own    | src/gossip/**        | $common src/gossip/**                 | gossip knows the ground floor and itself
 own    | src/pki/**           | $common src/gossip/gossip.h src/pki/** | certificates and keys know no connection
 own    | src/admission/**     | src/base/*.h src/node/*.h src/admission/** | admission knows no path that asks it
-own    | src/lifecycle/**     | src/base/*.h src/node/node_lineage.h src/node/node_conversion.h src/node/node_source.h src/os/exit_status.h src/raft/raft.h src/raft/tolerance.h src/bootstrap/bootstrap.h src/lifecycle/** | the lifecycle decides, and its caller acts
+own    | src/lifecycle/**     | src/base/*.h src/node/node_lineage.h src/node/node_conversion.h src/node/node_source.h src/node/node_startup.h src/os/exit_status.h src/raft/raft.h src/raft/tolerance.h src/bootstrap/bootstrap.h src/lifecycle/** | the lifecycle decides, and its caller acts
 own    | src/auth/**          | $common src/kv/kv.h src/pki/pem.h src/auth/** | who calls is found out without the others
 own    | src/rpc/transport/** | $rpc_transport                        | the transport knows no message, client or server
 own    | src/rpc/codec/**     | $rpc_codec                            | codecs know no client or server

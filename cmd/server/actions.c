@@ -3,6 +3,7 @@
 #include "os/process.h"
 #include "runtime/damage.h"
 #include "server/internal.h"
+#include "store/etcd_guard.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,9 +11,9 @@
 
 /* ---- The data directory ---------------------------------------------------------------------- */
 
-static enum status give_up(struct server *s) {
+static enum status give_up(struct server *s, bool removes_older) {
     char name[STORE_ASIDE_NAME_BYTES] = "";
-    enum status status = store_directory_give_up(s->directory, name);
+    enum status status = store_directory_give_up(s->directory, removes_older, name);
     if (status == STATUS_OK)
         log_warn("this node's data was set aside; it rejoins its cluster as a new node",
                  log_text("folder", name));
@@ -22,16 +23,10 @@ static enum status give_up(struct server *s) {
 static enum status set_aside(struct server *s) {
     char name[STORE_ASIDE_NAME_BYTES] = "";
     enum status status = store_directory_set_aside(s->directory, name);
-    if (status == STATUS_OK)
-        log_info("restarting as a new node", log_text("folder", name));
+    if (status == STATUS_OK && *name)
+        log_warn("set aside the contents of the data directory: this is a new node now",
+                 log_text("data_dir", s->settings->data_dir), log_text("folder", name));
     return status;
-}
-
-/* After a failure, the next start tries again. */
-static void regain(struct server *s) {
-    enum status status = store_directory_regain(s->directory);
-    if (status != STATUS_OK)
-        log_warn("cannot mark the data directory as in sync", log_status("status", status));
 }
 
 static enum status detach(struct server *s) {
@@ -214,11 +209,33 @@ static void log_cannot_join(const struct server *s) {
                                              "--initial-cluster, PEERS or SEEDS"));
 }
 
+static void log_refusal(const struct server *s, const char *problem) {
+    log_error("cannot use the data directory", log_text("data_dir", s->settings->data_dir),
+              log_text("problem", problem));
+}
+
 /* The other reasons are logged where they are reported. */
 static void log_reason(const struct server *s, const struct lifecycle_status *life) {
     switch ((int)life->reason) {
     case LIFECYCLE_REASON_OTHER_NAME: log_other_name(s); break;
     case LIFECYCLE_REASON_CANNOT_JOIN: log_cannot_join(s); break;
+    case LIFECYCLE_REASON_REJOIN_REFUSED:
+        log_refusal(s,
+                    "--rejoin would start an empty cluster, because the settings name no other "
+                    "member: set PEERS, SEEDS or --initial-cluster, or use a new data directory");
+        break;
+    case LIFECYCLE_REASON_TWO_STORES:
+        log_refusal(s, "it holds data of Phalanx, and other data of etcd in member/. Move member/ "
+                       "away to serve the former, or everything else to convert the latter");
+        break;
+    case LIFECYCLE_REASON_OTHER_CLUSTER:
+        log_refusal(s, "member/ was deleted and --initial-cluster names another cluster, but "
+                       "Phalanx keeps its data beside member/. To discard that data, empty the "
+                       "whole data directory. To keep it, start once without --initial-cluster");
+        break;
+    case LIFECYCLE_REASON_ADDED_AGAIN:
+        log_warn("this node was removed and its member/ deleted: it restarts as a new member");
+        break;
     case LIFECYCLE_REASON_INTERRUPTED:
         log_error("an operation on the data directory was interrupted and must be repeated",
                   log_text("data_dir", s->settings->data_dir),
@@ -302,11 +319,20 @@ static void perform(struct server *s, const struct lifecycle_action *action) {
     const char *cannot_note = "cannot read or write the notes in the data directory";
     switch (action->kind) {
     case LIFECYCLE_ACTION_NONE: break;
-    case LIFECYCLE_ACTION_OPEN_LOG: server__open_log(s, action->creates_cluster); break;
+    case LIFECYCLE_ACTION_WRITE_RECORD:
+        check(s, "cannot write the start-up record", server__write_record(s, action));
+        break;
+    case LIFECYCLE_ACTION_CONVERT: server__convert(s, action->is_forced); break;
+    case LIFECYCLE_ACTION_FORCE: server__force(s, action->is_converted); break;
+    case LIFECYCLE_ACTION_KEEP_ETCD_OUT:
+        check(s, "cannot create the file `proxy`", store_keep_etcd_out(s->directory));
+        break;
+    case LIFECYCLE_ACTION_OPEN_LOG: server__open_log(s, action); break;
     case LIFECYCLE_ACTION_OPEN_STATE: server__open_state(s); break;
     case LIFECYCLE_ACTION_READ_NOTES: check(s, cannot_note, server__read_notes(s)); break;
-    case LIFECYCLE_ACTION_GIVE_UP: check(s, cannot_set_aside, give_up(s)); break;
-    case LIFECYCLE_ACTION_REGAIN: regain(s); break;
+    case LIFECYCLE_ACTION_GIVE_UP:
+        check(s, cannot_set_aside, give_up(s, action->removes_older));
+        break;
     case LIFECYCLE_ACTION_SET_ASIDE: check(s, cannot_set_aside, set_aside(s)); break;
     case LIFECYCLE_ACTION_DETACH: check(s, cannot_note, detach(s)); break;
     case LIFECYCLE_ACTION_REPLAY_STATE: check(s, "cannot open the state", replay_state(s)); break;

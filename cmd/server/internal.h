@@ -1,6 +1,7 @@
 /* What the files of the server share. `struct server` holds one of each room.
  *
  *   server.c             start, the loop, stop
+ *   directory.c          survey the data directory, convert it, and write its start-up record
  *   open.c               open the data directory, and make a replica of what it holds
  *   phase.c              give the lifecycle its events, and publish its phase
  *   actions.c            perform the actions of the lifecycle
@@ -164,10 +165,17 @@ struct server_call {
 /* start.c. Failures are logged. */
 MUST_USE enum status server__start(struct server *s);
 
+/* directory.c. Failures are logged, and the lifecycle is told of those that are not returned. */
+void server__survey_directory(struct server *s);
+void server__convert(struct server *s, bool is_forced);
+void server__force(struct server *s, bool is_converted);
+void server__refuse_directory(struct server *s, enum status status, const char *problem);
+MUST_USE enum status server__write_record(struct server *s, const struct lifecycle_action *action);
+
 /* open.c. Failures are logged. */
 struct store_state_options server__state_options(const struct settings *settings);
 MUST_USE enum status server__open_stores(struct server *s);
-void server__open_log(struct server *s, bool creates_cluster);
+void server__open_log(struct server *s, const struct lifecycle_action *action);
 void server__open_state(struct server *s);
 MUST_USE enum status server__read_notes(struct server *s);
 MUST_USE enum status server__make_replica(struct server *s);

@@ -5,15 +5,13 @@
 #include "server/tcp_proxy.h"
 
 int main(int argc, char **argv) {
-    static const char *const once[] = {
-        "adopt", "rejoin", "reset-bootstrap", "reset-founding", "force-new-cluster", NULL};
     struct settings settings;
     int exit_status;
     int at = settings_etcd_arguments_at(argc, argv);
     if (at > 0 && at < argc && strcmp(argv[at], "gateway") == 0)
         return tcp_proxy_run(argc - at, argv + at);
     process_forbid_core_dumps();
-    process_remember(argv, once);
+    process_remember(argv);
     if (!settings_load(argc, argv, &settings, &exit_status))
         return exit_status;
     log_configure(settings.log_level, settings.log_format);

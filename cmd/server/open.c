@@ -8,15 +8,12 @@
 #include "server/settings/etcd/stored_members.h"
 #include "store/defragment.h"
 #include "store/restart.h"
-#include "store/survivor.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* A note: how often this node has found its data damaged, u64. */
 #define DAMAGE_KEY "damage"
@@ -45,43 +42,26 @@ static enum status open_directory(struct server *s) {
     return status;
 }
 
-struct rejoin {
-    bool had_others; /* the node was, or may have been, one of several members */
-    bool must_join;  /* and its settings would let it bootstrap alone */
-};
-
-static enum status set_aside(struct server *s, struct rejoin rejoin) {
-    char name[STORE_ASIDE_NAME_BYTES] = "";
-    if (!s->settings->is_rejoining)
-        return STATUS_OK;
-    enum status status =
-        rejoin.had_others ? store_directory_mark_rejoining(s->directory) : STATUS_OK;
-    if (status == STATUS_OK)
-        status = store_directory_set_aside(s->directory, name);
-    if (status == STATUS_OK && !rejoin.must_join) /* from now on it is like an empty directory */
-        status = store_directory_regain(s->directory);
-    if (!open_failed(s, "cannot set aside the contents of the data directory", status) && *name)
-        log_warn("set aside the contents of the data directory: start without --rejoin from now on",
-                 log_text("data_dir", s->settings->data_dir), log_text("folder", name));
-    return status;
-}
-
 /* A new identity keeps the name of a corrupt log, where that could be read. */
-void server__open_log(struct server *s, bool creates_cluster) {
+void server__open_log(struct server *s, const struct lifecycle_action *action) {
+    struct failure failure = {0};
+    enum status status = recovery_check_format(s->directory, &failure);
+    if (status != STATUS_OK) {
+        server__refuse_directory(s, status, failure.text);
+        return;
+    }
     const struct kv_identity *identity = &s->summary.identity;
     char name[NAME_BYTES_MAX];
     (void)snprintf(name, sizeof name, "%s",
                    *identity->name ? identity->name : s->settings->node_id);
-    char etcd[PATH_MAX]; /* it may name other members, which server__read_notes() finds */
-    (void)snprintf(etcd, sizeof etcd, "%s/member/snap/db", s->settings->data_dir);
     const struct store_log_options options = {
         .name = s->settings->has_node_id ? s->settings->node_id : NULL,
         .default_name = name,
-        .adopts_name = s->settings->is_adopting,
-        .is_sole_voter = creates_cluster && access(etcd, F_OK) != 0,
+        .adopts_name = action->open.adopts_name,
+        .is_sole_voter = action->open.creates_cluster,
         .reserve_bytes = (size_t)s->settings->log_reserve_bytes,
     };
-    enum status status = store_log_open(s->directory, &options, &s->log, &s->summary);
+    status = store_log_open(s->directory, &options, &s->log, &s->summary);
     struct raft_configuration members = s->summary.configuration;
     if (status == STATUS_CORRUPT) {
         log_error(
@@ -191,9 +171,9 @@ enum status server__read_notes(struct server *s) {
             return status;
     }
     const struct bytes *notes = event.notes.values;
-    uint64_t etcd_id = recovery_converted_member(s->settings->data_dir).id;
-    bool is_converting = etcd_id != 0 && (notes[LIFECYCLE_NOTE_RELATED].len > 0 ||
-                                          notes[LIFECYCLE_NOTE_MEMBER].len == 0);
+    const struct node_record *record = lifecycle_record(s->lifecycle);
+    bool is_converting = record->etcd.id != 0 && (notes[LIFECYCLE_NOTE_RELATED].len > 0 ||
+                                                  notes[LIFECYCLE_NOTE_MEMBER].len == 0);
     bool is_blank = s->summary.identity.cluster_id == 0 && s->summary.last_index == 0;
     if (is_converting || is_blank || notes[LIFECYCLE_NOTE_RESTORED].len > 0) {
         s->restored_settings = *s->settings;
@@ -201,68 +181,11 @@ enum status server__read_notes(struct server *s) {
         s->settings = &s->restored_settings;
     }
     struct lifecycle_config config = server__lifecycle_config(s->settings);
-    config.etcd_member_id = etcd_id;
+    if (record->founding != NODE_FOUNDS_ANY)
+        event.notes.aside = recovery_newest_aside(s->settings->data_dir);
     event.notes.config = &config;
     server__step(s, event);
     return STATUS_OK;
-}
-
-static bool may_have_other_members(struct server *s) {
-    struct store_survivor *survivor;
-    enum status status = store_survivor_open(s->settings->data_dir, true, &survivor);
-    struct store_survivor_info info = *store_survivor_info(survivor);
-    store_survivor_close(survivor);
-    if (store_directory_had_others(s->directory) || info.configuration.count > 1)
-        return true;
-    if (status == STATUS_OK && !info.is_log_corrupt)
-        return false;
-    enum status of_state = store_directory_members(s->directory, &info.configuration);
-    if (of_state == STATUS_OK)
-        return info.configuration.count > 1;
-    return status != STATUS_NOT_FOUND || of_state != STATUS_NOT_FOUND; /* a store is unreadable */
-}
-
-/* The first node of a cluster that grew may still have settings to bootstrap alone. With its data
- * set aside, it would serve a new, empty cluster beside the real one. */
-static enum status check_rejoin(struct server *s, struct rejoin *ret_rejoin,
-                                struct failure *failure) {
-    if (!may_have_other_members(s))
-        return STATUS_OK;
-    struct settings settings = *s->settings;
-    settings_take_stored_members(&settings, false);
-    ret_rejoin->had_others = true;
-    ret_rejoin->must_join = settings_has_gossip(&settings) && settings.bootstrap_expect == 1;
-    if (!settings_is_alone(&settings))
-        return STATUS_OK;
-    return FAILURE(
-        failure, STATUS_PRECONDITION,
-        "--rejoin would start an empty cluster, because the settings name no other member: "
-        "set PEERS, SEEDS or --initial-cluster, or use a new data directory");
-}
-
-/* --rejoin sets aside a directory of any version, so the format is checked after it. */
-static enum status prepare_directory(struct server *s) {
-    struct failure failure = {0};
-    enum recovery_wish wish = s->settings->is_forcing_new_cluster ? RECOVERY_FORCE : RECOVERY_SERVE;
-    if (wish == RECOVERY_FORCE && s->settings->backup_url[0] != '\0')
-        log_warn("--force-new-cluster does not read the backup, which may have newer writes; "
-                 "`phalanx recover` does");
-    struct rejoin rejoin = {0};
-    enum status status = s->settings->is_rejoining ? check_rejoin(s, &rejoin, &failure) : STATUS_OK;
-    if (status == STATUS_OK)
-        status = recovery_at_start(s->directory, s->settings->is_rejoining ? RECOVERY_REJOIN : wish,
-                                   *s->settings->etcd_wal_dir ? s->settings->etcd_wal_dir : NULL,
-                                   &failure);
-    if (status == STATUS_OK)
-        status = set_aside(s, rejoin);
-    if (status == STATUS_OK)
-        status = recovery_check_format(s->directory, &failure);
-    if (status == STATUS_PRECONDITION)
-        s->exit_status = SERVER_EXIT_SETTINGS;
-    if (status != STATUS_OK)
-        log_error("cannot use the data directory", log_status("status", status),
-                  log_text("problem", failure.text));
-    return status;
 }
 
 /* A node that belongs to a cluster keeps its label, whatever CLUSTER says now. Members of etcd
@@ -279,7 +202,7 @@ static enum status find_label(struct server *s) {
     memory[is_kept ? len : 0] = '\0';
     snprintf(s->label, sizeof s->label, "%s",
              is_kept ? (const char *)memory : s->settings->cluster);
-    uint64_t etcd_id = recovery_converted_member(s->settings->data_dir).cluster_id;
+    uint64_t etcd_id = lifecycle_record(s->lifecycle)->etcd.cluster_id;
     if (!is_kept && etcd_id != 0 && !settings_has_gossip(s->settings))
         snprintf(s->label, sizeof s->label, NODE_CONVERTED_LABEL "%016" PRIx64, etcd_id);
     if (etcd_id == 0 && s->settings->has_cluster && strcmp(s->label, s->settings->cluster) != 0)
@@ -323,13 +246,9 @@ static enum status take_notes(struct server *s) {
 enum status server__open_stores(struct server *s) {
     const struct lifecycle_status *life = lifecycle_status(s->lifecycle);
     enum status status = open_directory(s);
-    if (status == STATUS_OK)
-        status = prepare_directory(s);
     if (status != STATUS_OK)
         return status;
-    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_DIRECTORY_OPENED,
-                                             .is_given_up =
-                                                 store_directory_is_given_up(s->directory)});
+    server__survey_directory(s);
     if (life->phase == LIFECYCLE_STOPPING)
         return STATUS_PRECONDITION;
     if (life->outside_index != 0)

@@ -24,9 +24,11 @@ struct lifecycle_config server__lifecycle_config(const struct settings *settings
         .is_alone = settings_is_alone(settings),
         .joins_existing = settings->joins_existing,
         .has_bootstrap_problem = settings->bootstrap_problem[0] != '\0',
-        .stops_when_removed = settings->is_etcd,
-        .forces_new_cluster = settings->is_forcing_new_cluster,
-        .resets_bootstrap = settings->is_resetting_bootstrap,
+        .is_etcd = settings->is_etcd,
+        .flags = (settings->is_rejoining ? NODE_FLAG_REJOIN : 0U) |
+                 (settings->is_forcing_new_cluster ? NODE_FLAG_FORCE_NEW_CLUSTER : 0U) |
+                 (settings->is_adopting ? NODE_FLAG_ADOPT : 0U) |
+                 (settings->is_resetting_bootstrap ? NODE_FLAG_RESET_BOOTSTRAP : 0U),
         .has_backup = settings->backup_url[0] != '\0',
         .has_set_label = settings->has_cluster,
         .retry_ms = RETRY_MS,
@@ -208,6 +210,7 @@ void server__tend_lifecycle(struct server *s) {
         event.tend.leads = replica_leads(s->replica);
         event.tend.has_leader = replica_leader(s->replica) != 0;
         event.tend.last_index = replica_last_index(s->replica);
+        event.tend.last_term = replica_raft(s->replica)->last_term;
         event.tend.write_count = s->status.proposals_total;
         publish_restore(s);
     }

@@ -4,7 +4,6 @@
 #include "server/protections.h"
 #include "server/settings/backup.h"
 #include "server/settings/seeds.h"
-#include "store/etcd_guard.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -185,7 +184,6 @@ static enum status start_members(struct server *s) {
 /* Count this start, before other nodes see it. A start that fails earlier, such as on a port that
  * is taken, is not counted, however often it is repeated. */
 static enum status count_start(struct server *s) {
-    store_keep_etcd_out(s->directory);
     protections_remember(s->settings, &s->reporter.report);
     enum status status = store_log_start(s->log);
     if (status == STATUS_DISK_FULL)

@@ -1,6 +1,7 @@
 /* What the files of the lifecycle share.
  *
  *   lifecycle.c   events in, actions out, and the invariants
+ *   startup.c     the start-up record: one-time flags, and which data a start serves
  *   open.c        what a start does about the log and the state that it finds
  *   join.c        the way into a cluster, by bootstrap or by invitation
  *   restored.c    what a restored node stores and advertises
@@ -16,6 +17,7 @@
  *   stop.c        how the process ends
  *   notes.c       the durable notes
  *   peers.c       the connected nodes
+ *   advice.c      where the newest data is, if there is no leader
  *   waiting.c     what the node waits for, in words */
 #ifndef PHALANX_LIFECYCLE_INTERNAL_H
 #define PHALANX_LIFECYCLE_INTERNAL_H
@@ -57,6 +59,11 @@ struct lifecycle_origin {
     raft_index index;
 };
 
+struct lifecycle_position {
+    raft_term term;
+    raft_index index;
+};
+
 struct lifecycle_standing {
     bool is_restored;
     uint8_t digest[LIFECYCLE_DIGEST_BYTES];
@@ -69,7 +76,8 @@ struct lifecycle_standing {
     struct node_source source;
     size_t voter_count; /* voters that an automatic restore has to bring back; otherwise 0 */
     uint64_t etcd_member_id;
-    struct node_conversion etcd; /* belongs to the restored state */
+    struct node_conversion etcd;   /* belongs to the restored state */
+    struct lifecycle_position log; /* its end, while a converted cluster accepts no writes */
 };
 
 struct lifecycle_known {
@@ -208,10 +216,16 @@ struct lifecycle {
     uint64_t unix_ms;
 
     /* What the start has found. */
-    bool is_given_up;  /* the data directory is marked as given up */
-    bool has_given_up; /* the log was given up during this start */
-    bool has_replayed; /* the state was replaced by an empty one in this start */
-    bool needs_state;  /* the state is corrupt, and the log cannot rebuild it */
+    struct node_record record;
+    unsigned flags;      /* the one-time flags that act in this start */
+    unsigned aside;      /* the folder aside-N with the data that it has set aside; 0: none */
+    uint64_t names_hash; /* for the record */
+    bool has_etcd_data;  /* in member/ */
+    bool lacks_member;   /* member/ was deleted since the last start */
+    bool is_committed;   /* this start has kept etcd out */
+    bool has_given_up;   /* the log was given up during this start */
+    bool has_replayed;   /* the state was replaced by an empty one in this start */
+    bool needs_state;    /* the state is corrupt, and the log cannot rebuild it */
     raft_id self;
     char name[NAME_BYTES_MAX];
     uint64_t seed;
@@ -248,6 +262,7 @@ struct lifecycle {
 
     bool has_replica;
     uint64_t replica_at_ms;
+    uint64_t advise_at_ms;
     bool is_transferring; /* a snapshot is in flight */
     size_t donor_place;   /* REBUILDING: which member is asked next */
     bool is_rebuilt;      /* REBUILDING: the new state is in place */
@@ -278,8 +293,29 @@ static inline uint64_t lifecycle__after_beats(const struct lifecycle *l, uint64_
     return at_ms + beats * l->config.heartbeat_ms;
 }
 
+/* ---- startup.c ---- */
+void lifecycle__directory_opened(struct lifecycle *l, const struct node_directory *d);
+void lifecycle__converted(struct lifecycle *l, const struct node_etcd_log *log,
+                          uint64_t fingerprint);
+void lifecycle__record_start(struct lifecycle *l);
+/* The commit point of a conversion. Call it before anything that etcd's return would contradict. */
+void lifecycle__commit(struct lifecycle *l);
+void lifecycle__give_up(struct lifecycle *l);
+/* True from the moment that data is set aside until lifecycle__regain(), as a member again. */
+bool lifecycle__has_set_aside(const struct lifecycle *l);
+void lifecycle__regain(struct lifecycle *l);
+void lifecycle__check_deletion(struct lifecycle *l);
+void lifecycle__tend_deletion(struct lifecycle *l, bool has_leader);
+/* Whether a removed node is to join again, because an operator has followed etcd's runbook. */
+bool lifecycle__is_added_again(const struct lifecycle *l);
+
+/* ---- advice.c ---- */
+void lifecycle__tend_advice(struct lifecycle *l, struct lifecycle_position log);
+/* Appends to the reason in `text`. */
+void lifecycle__advise(const struct lifecycle *l, char text[static LIFECYCLE_TEXT_BYTES_MAX]);
+
 /* ---- open.c ---- */
-void lifecycle__directory_opened(struct lifecycle *l, bool is_given_up);
+void lifecycle__open_log(struct lifecycle *l);
 void lifecycle__log_opened(struct lifecycle *l, const struct lifecycle_log *log);
 void lifecycle__state_opened(struct lifecycle *l, const struct lifecycle_state *state);
 void lifecycle__notes_read(struct lifecycle *l, const struct bytes *values);
@@ -312,6 +348,7 @@ void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configura
 void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known *peer);
 
 /* ---- plan.c ---- */
+bool lifecycle__has_name(const struct raft_configuration *members, const char *name);
 /* Gives bootstrap its plan, and sets the verdict. */
 void lifecycle__plan(struct lifecycle *l);
 

@@ -9,6 +9,7 @@ static void seek_cluster(struct lifecycle *l) {
 
 static void start_replica(struct lifecycle *l) {
     CHECK(!l->has_replica);
+    lifecycle__commit(l);
     lifecycle__note_empty(l);
     lifecycle__open_service(l);
     bool is_new = lifecycle__is_created(l) || l->storing.kind == BOOTSTRAP_JOIN;
@@ -65,10 +66,11 @@ enum status lifecycle__started(struct lifecycle *l) {
         lifecycle__stop(l, LIFECYCLE_REASON_CANNOT_JOIN);
         return STATUS_OK;
     }
+    lifecycle__record_start(l);
     enum status status = has_cluster && l->config.is_alone ? STATUS_OK : make_bootstrap(l);
     if (status != STATUS_OK)
         lifecycle__fail(l, server_exit_of(status));
-    else if (l->bootstrap && l->config.resets_bootstrap)
+    else if (l->bootstrap && (l->flags & NODE_FLAG_RESET_BOOTSTRAP))
         reset(l);
     else if (!has_cluster)
         seek_cluster(l);
@@ -107,6 +109,7 @@ void lifecycle__store_cluster(struct lifecycle *l) {
 }
 
 static void enter(struct lifecycle *l, const struct bootstrap_decision *decision) {
+    lifecycle__commit(l);
     l->storing = *decision;
     lifecycle__become(l, LIFECYCLE_STORING);
     lifecycle__note_empty(l); /* first, as no later start can tell that it created the cluster */
@@ -175,6 +178,8 @@ static void decide(struct lifecycle *l, const struct bootstrap_decision *decisio
 void lifecycle__take_bootstrap(struct lifecycle *l, const struct bootstrap_ready *ready) {
     /* Keep the record of the drop, so that a crash before the data is set aside repeats it. */
     if (ready->has_record && !l->has_dropped) {
+        if (!PLANTED(promise_before_commit_point))
+            lifecycle__commit(l);
         l->record_number = ready->record.number;
         lifecycle__write_note(l, LIFECYCLE_NOTE_BOOTSTRAP, ready->record.bytes);
     }

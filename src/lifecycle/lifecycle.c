@@ -62,15 +62,24 @@ static void tend(struct lifecycle *l, const struct lifecycle_event *e) {
     if (l->store == LIFECYCLE_WRITE_FAILED)
         lifecycle__store_cluster(l);
     lifecycle__tend_rebuild(l);
+    lifecycle__tend_deletion(l, e->tend.has_leader);
+    lifecycle__tend_advice(l, (struct lifecycle_position){e->tend.last_term, e->tend.last_index});
 }
 
 static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e) {
     switch (e->kind) {
-    case LIFECYCLE_EVENT_DIRECTORY_OPENED: lifecycle__directory_opened(l, e->is_given_up); break;
+    case LIFECYCLE_EVENT_DIRECTORY_OPENED:
+        lifecycle__configure(l, e->directory.config);
+        lifecycle__directory_opened(l, e->directory.found);
+        break;
+    case LIFECYCLE_EVENT_CONVERTED:
+        lifecycle__converted(l, &e->converted.log, e->converted.fingerprint);
+        break;
     case LIFECYCLE_EVENT_LOG_OPENED: lifecycle__log_opened(l, &e->log); break;
     case LIFECYCLE_EVENT_STATE_OPENED: lifecycle__state_opened(l, &e->state); break;
     case LIFECYCLE_EVENT_NOTES_READ:
         lifecycle__configure(l, e->notes.config);
+        l->aside = e->notes.aside;
         lifecycle__notes_read(l, e->notes.values);
         break;
     case LIFECYCLE_EVENT_STARTED:
@@ -175,5 +184,5 @@ const struct lifecycle_status *lifecycle_status(const struct lifecycle *l) {
 
 bool lifecycle_is_new(const struct lifecycle *l) {
     bool is_entering = lifecycle__seeks_cluster(l) || l->status.phase == LIFECYCLE_STORING;
-    return is_entering && l->status.cluster_id == 0 && !l->is_given_up;
+    return is_entering && l->status.cluster_id == 0 && !lifecycle__has_set_aside(l);
 }

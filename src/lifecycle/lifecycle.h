@@ -25,7 +25,10 @@
  *  - A replica starts only after its cluster ID is durable, and at most once.
  *  - A corrupt log is given up only if the other voters are a quorum, in both halves of a joint
  *    configuration. Data is set aside, never deleted.
- *  - A node that gave up its data helps to create no cluster until it has been a member again.
+ *  - A node that has set data aside helps to create no empty cluster until it has been a member
+ *    again. If it gave the data up by itself, it helps to create no cluster at all.
+ *  - A one-time flag acts once, for as long as every start has it.
+ *  - etcd is kept out of the directory before the node's first promise, join or replica.
  *  - A restored node that expects others creates a cluster only together with a majority of them,
  *    and each node promises durably to help with one cluster. Silence never counts. So a second
  *    cluster needs a majority of directories that belong to none.
@@ -45,6 +48,7 @@
 #include "bootstrap/bootstrap.h"
 #include "node/node_conversion.h"
 #include "node/node_lineage.h"
+#include "node/node_startup.h"
 #include "os/exit_status.h"
 
 /* The longest text of lifecycle_waiting(), with its final zero. */
@@ -54,7 +58,7 @@
 #define LIFECYCLE_DIGEST_BYTES ((size_t)32)
 
 /* The size of a standing: what a node advertises besides the digest, encoded by restored.c. */
-#define LIFECYCLE_STANDING_BYTES ((size_t)58 + NODE_CONVERSION_BYTES_MAX)
+#define LIFECYCLE_STANDING_BYTES ((size_t)74 + NODE_CONVERSION_BYTES_MAX)
 
 #define LIFECYCLE_NOTE_BYTES_MAX BOOTSTRAP_RECORD_BYTES_MAX
 
@@ -89,12 +93,16 @@ enum lifecycle_reason {
     LIFECYCLE_REASON_LOG_SHORTER,    /* the log ends before the state's last entry */
     LIFECYCLE_REASON_STATE_LOST,     /* the state is corrupt, and no other node has a copy */
     LIFECYCLE_REASON_CANNOT_JOIN,    /* the settings lead a blank node to no cluster */
-    LIFECYCLE_REASON_RESET_REFUSED,  /* --reset-bootstrap, in a cluster that has committed */
-    LIFECYCLE_REASON_NEVER_STARTED,  /* the cluster that it helped to create has no majority */
-    LIFECYCLE_REASON_SUPERSEDED,     /* the cluster starts from another restore of its data */
-    LIFECYCLE_REASON_RESTORED,       /* the backup is ready to replace the blank data */
-    LIFECYCLE_REASON_ALL_EMPTY,      /* no node of the cluster that it has joined has an entry */
-    LIFECYCLE_REASON_REMOVED,        /* the node was removed from its cluster */
+    LIFECYCLE_REASON_REJOIN_REFUSED, /* the settings would lead it to no cluster afterward */
+    LIFECYCLE_REASON_TWO_STORES,    /* member/ has other data, and a cluster has used this node's */
+    LIFECYCLE_REASON_OTHER_CLUSTER, /* member/ was deleted, and --initial-cluster is new */
+    LIFECYCLE_REASON_RESET_REFUSED, /* --reset-bootstrap, in a cluster that has committed */
+    LIFECYCLE_REASON_NEVER_STARTED, /* the cluster that it helped to create has no majority */
+    LIFECYCLE_REASON_SUPERSEDED,    /* the cluster starts from another restore of its data */
+    LIFECYCLE_REASON_RESTORED,      /* the backup is ready to replace the blank data */
+    LIFECYCLE_REASON_ALL_EMPTY,     /* no node of the cluster that it has joined has an entry */
+    LIFECYCLE_REASON_REMOVED,       /* the node was removed from its cluster */
+    LIFECYCLE_REASON_ADDED_AGAIN,   /* it was removed, and an operator has deleted member/ */
     LIFECYCLE_REASON_STATE_REPLACED, /* REBUILDING is complete */
 };
 
@@ -125,13 +133,11 @@ struct lifecycle_config {
     bool is_alone;              /* no setting leads to another node */
     bool joins_existing;        /* a blank node must not create a cluster */
     bool has_bootstrap_problem; /* a blank node cannot use these settings */
-    bool stops_when_removed;    /* at every start, as etcd does; otherwise only once */
-    bool forces_new_cluster;    /* --force-new-cluster */
-    bool resets_bootstrap;      /* --reset-bootstrap */
+    bool is_etcd;               /* the node was started with etcd's flags */
+    unsigned flags;             /* the enum node_flag bits of this start */
     bool has_backup;            /* BACKUP_URL */
     bool restores_backup;       /* BACKUP_URL and BACKUP_RESTORE=auto */
     bool has_set_label;         /* CLUSTER */
-    uint64_t etcd_member_id;    /* this node's ID before an in-place conversion; 0: none */
     uint64_t retry_ms;          /* as for bootstrap */
     uint64_t heartbeat_ms;      /* BACKUP_HEARTBEAT_MS */
 };
@@ -190,6 +196,7 @@ struct lifecycle_replay {
 enum lifecycle_event_kind {
     /* OPENING. The caller sends the first and the last by itself; the others complete an action. */
     LIFECYCLE_EVENT_DIRECTORY_OPENED,
+    LIFECYCLE_EVENT_CONVERTED,
     LIFECYCLE_EVENT_LOG_OPENED,
     LIFECYCLE_EVENT_STATE_OPENED,
     LIFECYCLE_EVENT_NOTES_READ,
@@ -228,13 +235,21 @@ struct lifecycle_event {
     uint64_t now_ms;
     uint64_t unix_ms; /* the wall clock, for comparisons with the time of a seal */
     union {
-        bool is_given_up; /* DIRECTORY_OPENED: store_directory_is_given_up() */
+        struct {
+            const struct node_directory *found;
+            const struct lifecycle_config *config; /* as in `notes` */
+        } directory;
+        struct {
+            struct node_etcd_log log;
+            uint64_t fingerprint;
+        } converted;
         struct lifecycle_log log;
         struct lifecycle_state state;
         struct {
             struct bytes values[LIFECYCLE_NOTE_COUNT]; /* empty: there is none */
             /* Replaces the initial config, because restored etcd data may name the members. */
             const struct lifecycle_config *config;
+            unsigned aside; /* recovery_newest_aside(), if the node has set data aside */
         } notes;
         raft_id self; /* STARTED: the new identity after DETACH; 0: unchanged */
         struct {
@@ -243,6 +258,7 @@ struct lifecycle_event {
             bool has_leader;
             raft_index last_index; /* last index in the replica's log */
             uint64_t write_count;  /* clients' writes that this process has proposed */
+            raft_term last_term;
         } tend;
         struct lifecycle_peer peer;
         raft_id disconnected;
@@ -274,11 +290,14 @@ enum lifecycle_action_kind {
     LIFECYCLE_ACTION_NONE,
 
     /* The caller finishes these before it takes the next action. */
+    LIFECYCLE_ACTION_WRITE_RECORD,   /* recovery_write_record() */
+    LIFECYCLE_ACTION_CONVERT,        /* recovery_convert(), then step CONVERTED */
+    LIFECYCLE_ACTION_FORCE,          /* recovery_force() */
+    LIFECYCLE_ACTION_KEEP_ETCD_OUT,  /* store_keep_etcd_out() */
     LIFECYCLE_ACTION_OPEN_LOG,       /* then step LOG_OPENED */
     LIFECYCLE_ACTION_OPEN_STATE,     /* then step STATE_OPENED */
     LIFECYCLE_ACTION_READ_NOTES,     /* then step NOTES_READ */
     LIFECYCLE_ACTION_GIVE_UP,        /* store_directory_give_up() */
-    LIFECYCLE_ACTION_REGAIN,         /* store_directory_regain() */
     LIFECYCLE_ACTION_SET_ASIDE,      /* store_directory_set_aside() */
     LIFECYCLE_ACTION_DETACH,         /* store_log_detach() */
     LIFECYCLE_ACTION_REPLAY_STATE,   /* replace the state by an empty one, for the log to fill */
@@ -305,7 +324,17 @@ enum lifecycle_action_kind {
 struct lifecycle_action {
     enum lifecycle_action_kind kind;
     union {
-        bool creates_cluster;             /* OPEN_LOG: a new log gets a cluster of one */
+        struct {
+            struct node_record value;
+            bool is_required; /* false: go on after a failure */
+        } record;
+        struct {
+            bool creates_cluster; /* a new log gets a cluster of one */
+            bool adopts_name;
+        } open;                           /* OPEN_LOG */
+        bool is_forced;                   /* CONVERT */
+        bool is_converted;                /* FORCE */
+        bool removes_older;               /* GIVE_UP */
         struct lifecycle_profile profile; /* ADVERTISE */
         struct {
             enum lifecycle_note note;
@@ -372,6 +401,7 @@ void lifecycle_advance(struct lifecycle *l);
 uint64_t lifecycle_deadline_ms(const struct lifecycle *l);
 
 const struct lifecycle_status *lifecycle_status(const struct lifecycle *l);
+const struct node_record *lifecycle_record(const struct lifecycle *l);
 
 /* Ask before each run of the replica: the process may have been suspended since the last step. */
 enum node_writes lifecycle_writes(const struct lifecycle *l, uint64_t now_ms);

@@ -2,18 +2,13 @@
  * operator adds it again. */
 #include "lifecycle/internal.h"
 
-static void regain(struct lifecycle *l) {
-    l->is_given_up = false;
-    lifecycle__ask(l, LIFECYCLE_ACTION_REGAIN);
-}
-
 void lifecycle__open_membership(struct lifecycle *l) {
     struct wire_reader r = wire_reader_of(lifecycle__note(l, LIFECYCLE_NOTE_MEMBER));
     l->status.has_been_member = r.len > 0;
     if (r.len == sizeof(uint64_t))
         l->status.outside_index = wire_get_u64(&r);
-    if (l->status.has_been_member && l->is_given_up)
-        regain(l);
+    if (l->status.has_been_member)
+        lifecycle__regain(l);
 }
 
 static void become_member(struct lifecycle *l) {
@@ -21,8 +16,7 @@ static void become_member(struct lifecycle *l) {
     l->status.outside_index = 0;
     lifecycle__become(l, LIFECYCLE_SERVING);
     lifecycle__write_note(l, LIFECYCLE_NOTE_MEMBER, bytes_of_text("1"));
-    if (l->is_given_up)
-        regain(l);
+    lifecycle__regain(l);
 }
 
 /* On a full disk the note may be lost. The next start then stops once more instead of waiting. */
@@ -34,7 +28,8 @@ static void leave(struct lifecycle *l, raft_index index) {
     l->status.outside_index = index;
     wire_put_u64(&w, index);
     lifecycle__write_note(l, LIFECYCLE_NOTE_MEMBER, bytes_of(memory, w.len));
-    lifecycle__stop(l, LIFECYCLE_REASON_REMOVED);
+    lifecycle__stop(l, lifecycle__is_added_again(l) ? LIFECYCLE_REASON_ADDED_AGAIN
+                                                    : LIFECYCLE_REASON_REMOVED);
 }
 
 /* Only the newest configuration can remove this node: one that it replays from its log may be older
@@ -64,7 +59,7 @@ void lifecycle__outside(struct lifecycle *l, raft_index index,
     bool is_removed =
         l->status.outside_index == 0
             ? newest && newest->index < index && raft_configuration_find(newest, l->self)
-            : l->config.stops_when_removed && index >= l->status.outside_index;
+            : l->config.is_etcd && index >= l->status.outside_index;
     if (is_removed)
         leave(l, index);
 }

@@ -5,22 +5,18 @@
 #include <stdio.h>
 
 static bool may_create_cluster(const struct lifecycle *l) {
-    return !l->config.joins_existing && !l->config.has_bootstrap_problem && !l->is_given_up;
+    return !l->config.joins_existing && !l->config.has_bootstrap_problem &&
+           !lifecycle__has_set_aside(l) && !l->has_etcd_data;
 }
 
 /* ---- The log --------------------------------------------------------------------------------- */
 
-static void open_log(struct lifecycle *l) {
+void lifecycle__open_log(struct lifecycle *l) {
     bool creates_cluster =
         l->config.is_alone && may_create_cluster(l) && !l->config.restores_backup;
+    bool adopts_name = l->config.is_etcd || (l->flags & NODE_FLAG_ADOPT);
     lifecycle__do(l, (struct lifecycle_action){.kind = LIFECYCLE_ACTION_OPEN_LOG,
-                                               .creates_cluster = creates_cluster});
-}
-
-void lifecycle__directory_opened(struct lifecycle *l, bool is_given_up) {
-    CHECK(l->status.phase == LIFECYCLE_OPENING);
-    l->is_given_up = is_given_up;
-    open_log(l);
+                                               .open = {creates_cluster, adopts_name}});
 }
 
 static bool is_other(const void *self, raft_id id) {
@@ -43,9 +39,9 @@ static bool others_are_quorum(const struct lifecycle *l, const struct lifecycle_
 /* A node that may have forgotten a vote or an acknowledgment can return only as a new identity. A
  * quorum of the others has to admit the new identity. */
 static void give_up_log(struct lifecycle *l) {
-    l->is_given_up = l->has_given_up = true;
-    lifecycle__ask(l, LIFECYCLE_ACTION_GIVE_UP);
-    open_log(l);
+    l->has_given_up = true;
+    lifecycle__give_up(l);
+    lifecycle__open_log(l);
 }
 
 static void take_log(struct lifecycle *l, const struct lifecycle_log *log) {
@@ -75,7 +71,8 @@ void lifecycle__log_opened(struct lifecycle *l, const struct lifecycle_log *log)
         take_log(l, log);
     else if (log->status == STATUS_CORRUPT)
         replace_log(l, log);
-    else if (log->status == STATUS_BUSY && l->is_given_up && !l->has_given_up)
+    else if (log->status == STATUS_BUSY && l->record.founding == NODE_FOUNDS_NONE &&
+             !l->has_given_up)
         give_up_log(l); /* a crash interrupted the previous attempt */
     else if (log->status == STATUS_BUSY)
         lifecycle__stop(l, LIFECYCLE_REASON_INTERRUPTED);
@@ -135,5 +132,6 @@ void lifecycle__notes_read(struct lifecycle *l, const struct bytes *values) {
         lifecycle__load_note(l, note, values[note]);
     lifecycle__open_restored(l);
     lifecycle__open_membership(l);
+    lifecycle__check_deletion(l);
     l->joins_only = l->status.cluster_id == 0 && !l->standing.is_restored && !may_create_cluster(l);
 }

@@ -97,7 +97,7 @@ static bool sees_other_cluster(struct lifecycle *l) {
 
 /* ---- Its proposal ---------------------------------------------------------------------------- */
 
-static bool has_name(const struct raft_configuration *members, const char *name) {
+bool lifecycle__has_name(const struct raft_configuration *members, const char *name) {
     for (size_t i = 0; i < members->count; i++)
         if (strcmp(members->members[i].name, name) == 0)
             return true;
@@ -119,7 +119,7 @@ static void add_peers(const struct lifecycle *l, unsigned rights,
                           ? peer->standing.is_restored || peer->standing.can_witness
                           : lifecycle__is_alike(&peer->standing, &l->standing);
         if (is_fit && peer->cluster_id == 0 && lifecycle__is_expected(l, peer) &&
-            !has_name(members, peer->name))
+            !lifecycle__has_name(members, peer->name))
             add_member(members, peer, rights);
     }
 }
@@ -143,12 +143,12 @@ static bool gather_restored(struct lifecycle *l, const struct lifecycle_known *s
     hinder(l, LIFECYCLE_OBSTACLE_MINORITY, "");
     l->verdict.count = members->count;
     for (size_t i = l->config.name_count; i-- > 0;)
-        if (!has_name(members, l->names[i]))
+        if (!lifecycle__has_name(members, l->names[i]))
             hinder(l, LIFECYCLE_OBSTACLE_MINORITY, l->names[i]);
     for (size_t i = 0; i < l->peer_count; i++) {
         const struct lifecycle_known *peer = &l->peers[i];
         if (peer->cluster_id == 0 && lifecycle__is_expected(l, peer) &&
-            !has_name(members, peer->name))
+            !lifecycle__has_name(members, peer->name))
             hinder(l, LIFECYCLE_OBSTACLE_UNFIT, peer->name);
     }
     return false;
@@ -163,7 +163,7 @@ static bool gather_converted(struct lifecycle *l, const struct lifecycle_known *
     for (size_t i = 0; i <= l->peer_count && members->count < MEMBERS_MAX; i++) {
         const struct lifecycle_known *node = i == 0 ? self : &l->peers[i - 1];
         unsigned roles = node_conversion_roles(&newest->etcd, node->standing.etcd_member_id);
-        if (node->cluster_id != 0 || has_name(members, node->name) ||
+        if (node->cluster_id != 0 || lifecycle__has_name(members, node->name) ||
             !(lifecycle__covers(newest, &node->standing) || PLANTED(blank_member_counts)) ||
             !((roles & NODE_ETCD_MAY_VOTE) || PLANTED(learner_proposes)))
             continue;
@@ -179,7 +179,7 @@ static bool gather_converted(struct lifecycle *l, const struct lifecycle_known *
         return true;
     hinder(l, LIFECYCLE_OBSTACLE_ETCD, "");
     for (size_t i = l->config.name_count; i-- > 0;)
-        if (!has_name(members, l->names[i]) && strcmp(l->names[i], l->name) != 0)
+        if (!lifecycle__has_name(members, l->names[i]) && strcmp(l->names[i], l->name) != 0)
             hinder(l, LIFECYCLE_OBSTACLE_ETCD, l->names[i]);
     return false;
 }

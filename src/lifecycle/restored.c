@@ -34,7 +34,7 @@ static void take_digest(struct lifecycle_standing *standing, struct bytes digest
 }
 
 /* The standing is a byte of flags, the origin and, since 2.4, the source and the
- * conversion. Later versions may append more. */
+ * conversion. Since 2.5, the end of the log follows. Later versions may append more. */
 struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile *profile) {
     struct wire_reader r = wire_reader_of(profile->standing);
     uint8_t flags = wire_get_u8(&r);
@@ -47,6 +47,8 @@ struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile 
     standing.voter_count = node_source_get(&r, &standing.source);
     standing.etcd_member_id = wire_get_u64(&r);
     standing.etcd = node_conversion_get(&r);
+    standing.log.term = wire_get_u64(&r);
+    standing.log.index = wire_get_u64(&r);
     take_digest(&standing, profile->digest);
     return standing;
 }
@@ -64,6 +66,8 @@ static void advertise(struct lifecycle *l) {
     node_source_put(&w, &own->source, own->voter_count);
     wire_put_u64(&w, own->etcd_member_id);
     node_conversion_put(&w, &own->etcd);
+    wire_put_u64(&w, own->log.term);
+    wire_put_u64(&w, own->log.index);
     CHECK(!w.has_failed);
     if (l->is_started && l->advertises_digest == own->is_restored &&
         memcmp(memory, l->advertised, sizeof memory) == 0)
@@ -117,13 +121,13 @@ static void read_standing(struct lifecycle *l) {
     take_digest(&l->standing, wire_get(&r, LIFECYCLE_DIGEST_BYTES));
     l->standing.origin = get_origin(&r);
     l->standing.etcd = node_conversion_get(&r);
-    l->standing.etcd_member_id = l->config.etcd_member_id;
-    l->config.is_alone &= l->config.etcd_member_id == 0; /* the other members know its address */
+    l->standing.etcd_member_id = l->record.etcd.id;
+    l->config.is_alone &= l->record.etcd.id == 0; /* the other members know its address */
     r = wire_reader_of(lifecycle__note(l, LIFECYCLE_NOTE_SOURCE));
     l->standing.voter_count = node_source_get(&r, &l->standing.source);
-    l->standing.can_witness =
-        !l->standing.is_restored && (!l->is_given_up || PLANTED(witness_after_giving_up));
-    l->standing.restores_backup = l->config.restores_backup && !l->is_given_up &&
+    l->standing.can_witness = !l->standing.is_restored && (l->record.founding != NODE_FOUNDS_NONE ||
+                                                           PLANTED(witness_after_giving_up));
+    l->standing.restores_backup = l->config.restores_backup && !lifecycle__has_set_aside(l) &&
                                   !(PLANTED(existing_never_restores) && l->config.joins_existing);
 }
 
@@ -137,13 +141,14 @@ static bool has_never_run(const struct lifecycle *l) {
 /* A restore creates a single-member cluster, which the node leaves if it expects others. Its
  * directory may be a copy, so it takes a new identity at each start until it joins a bootstrap. */
 void lifecycle__open_restored(struct lifecycle *l) {
+    bool is_forced = l->flags & NODE_FLAG_FORCE_NEW_CLUSTER;
     read_standing(l);
-    if (PLANTED(forced_hides_state) && l->config.forces_new_cluster)
+    if (PLANTED(forced_hides_state) && is_forced)
         l->standing = (struct lifecycle_standing){0};
     advertise(l);
     if (!l->standing.is_restored || !has_never_run(l))
         return;
-    if ((l->config.expect < 2 && l->standing.etcd.count == 0) || l->config.forces_new_cluster)
+    if ((l->config.expect < 2 && l->standing.etcd.count == 0) || is_forced)
         return;
     if (PLANTED(recovered_serves_at_once) && l->standing.origin.family != 0)
         return;
@@ -224,7 +229,7 @@ void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known
     if (lifecycle__is_fellow(l, peer))
         adopt_source(l, &peer->standing);
     if (!is_newcomer || !peer->standing.is_restored ||
-        (PLANTED(blank_nodes_stay_outside) && !l->is_given_up))
+        (PLANTED(blank_nodes_stay_outside) && !lifecycle__has_set_aside(l)))
         return;
     take_digest(&l->standing, bytes_of(peer->standing.digest, sizeof peer->standing.digest));
     l->standing.origin = peer->standing.origin;

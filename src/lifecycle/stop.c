@@ -23,12 +23,16 @@ static const struct ending endings[] = {
     [LIFECYCLE_REASON_LOG_SHORTER] = {SERVER_EXIT_DAMAGED},
     [LIFECYCLE_REASON_STATE_LOST] = {SERVER_EXIT_DAMAGED},
     [LIFECYCLE_REASON_CANNOT_JOIN] = {SERVER_EXIT_SETTINGS},
+    [LIFECYCLE_REASON_REJOIN_REFUSED] = {SERVER_EXIT_SETTINGS},
+    [LIFECYCLE_REASON_TWO_STORES] = {SERVER_EXIT_SETTINGS},
+    [LIFECYCLE_REASON_OTHER_CLUSTER] = {SERVER_EXIT_SETTINGS},
     [LIFECYCLE_REASON_RESET_REFUSED] = {SERVER_EXIT_SETTINGS},
     [LIFECYCLE_REASON_NEVER_STARTED] = {.restarts = true, .last = LIFECYCLE_ACTION_SET_ASIDE},
     [LIFECYCLE_REASON_SUPERSEDED] = {.restarts = true, .last = LIFECYCLE_ACTION_GIVE_UP},
     [LIFECYCLE_REASON_RESTORED] = {.restarts = true, .last = LIFECYCLE_ACTION_INSTALL_BACKUP},
     [LIFECYCLE_REASON_ALL_EMPTY] = {.restarts = true, .last = LIFECYCLE_ACTION_SET_ASIDE},
     [LIFECYCLE_REASON_REMOVED] = {SERVER_EXIT_REMOVED},
+    [LIFECYCLE_REASON_ADDED_AGAIN] = {.restarts = true, .last = LIFECYCLE_ACTION_GIVE_UP},
     [LIFECYCLE_REASON_STATE_REPLACED] = {.is_immediate = true, .restarts = true},
 };
 
@@ -89,6 +93,8 @@ void lifecycle__closed(struct lifecycle *l) {
         last = LIFECYCLE_ACTION_GIVE_UP; /* or an empty cluster could take the data's place */
     if (last == LIFECYCLE_ACTION_INSTALL_BACKUP)
         lifecycle__install_backup(l);
+    else if (last == LIFECYCLE_ACTION_GIVE_UP)
+        lifecycle__give_up(l);
     else if (last != LIFECYCLE_ACTION_NONE)
         lifecycle__ask(l, last);
     end(l);

@@ -74,16 +74,16 @@ static void explain_serving(const struct lifecycle *l, char *text) {
         SAY(text, "a check in BACKUP_URL that no automatic restore has replaced this cluster");
     else if (lifecycle__awaits_voters(l) && !l->standing.is_empty)
         SAY(text,
-            "a majority of etcd's voters to fetch the converted data, before it accepts writes. If "
-            "they are lost for good, start this node once with --force-new-cluster");
+            "a majority of etcd's voters to fetch the converted data, before it accepts writes");
     else if (l->standing.is_empty && l->is_transferring)
         SAY(text, "the cluster's data: it is receiving a snapshot from the leader");
     else if (l->standing.is_empty &&
              l->now_ms >= lifecycle__after(l, l->replica_at_ms, OUTSIDE_RETRIES))
         SAY(text,
             "a leader of cluster " ID " to add this node: run `phalanx member add %.64s`, then "
-            "`phalanx member promote %.64s`. " RECOVER,
-            l->status.cluster_id, l->name, l->name);
+            "`phalanx member promote %.64s`%s",
+            l->status.cluster_id, l->name, l->name,
+            l->aside != 0 || l->standing.etcd.count > 0 ? "" : ". " RECOVER);
 }
 
 static void explain_bootstrap(const struct lifecycle *l, char *text) {
@@ -207,17 +207,15 @@ static void explain_verdict(const struct lifecycle *l, char *text) {
         SAY(text,
             "this node was restored and needs a majority, but %s has set its data aside or is "
             "older than version 2.3. If no other member serves, start it once with this version "
-            "and --rejoin, without BOOTSTRAP_EXPECT=1",
+            "and --rejoin",
             name);
         break;
     case LIFECYCLE_OBSTACLE_ETCD:
         SAY(text,
             "a majority of etcd's voters: %zu of the %zu that are needed have converted their "
-            "data. "
-            "Start %.64s with Phalanx too. To go back to etcd, stop this node and remove the file "
-            "`proxy` from its data directory. If the majority is lost for good, start one member "
-            "once with --force-new-cluster",
-            l->verdict.count, l->verdict.needed, *name ? name : "the other members");
+            "data. Start %.64s with Phalanx too. To go back, stop this node%s and start etcd",
+            l->verdict.count, l->verdict.needed, *name ? name : "the other members",
+            l->record.is_converting ? "" : ", remove the file `proxy` from its data directory,");
         break;
     case LIFECYCLE_OBSTACLE_LATE:
         SAY(text, "this node was restored, and waits a few seconds for the remaining members");
@@ -237,4 +235,5 @@ void lifecycle_waiting(const struct lifecycle *l, char text[static LIFECYCLE_TEX
         explain_serving(l, text);
     else
         explain_verdict(l, text);
+    lifecycle__advise(l, text);
 }

@@ -125,21 +125,6 @@ void process_forbid_core_dumps(void) {
 static char *remembered[ARGUMENTS_MAX + 1];
 static atomic_bool stays_ended;
 
-/* "-name", "--name" and either with "=value". */
-static bool is_flag(const char *argument, const char *name) {
-    size_t len = strlen(name);
-    while (*argument == '-')
-        argument++;
-    return strncmp(argument, name, len) == 0 && (argument[len] == '\0' || argument[len] == '=');
-}
-
-static bool is_of_one_start(const char *argument, const char *const *once) {
-    for (; *once; once++)
-        if (argument[0] == '-' && is_flag(argument, *once))
-            return true;
-    return false;
-}
-
 /* Set in the environment of each process, for a new start in its place; a signal handler could not
  * do that. */
 #define STARTED_AGAIN "PHALANX_STARTED_AGAIN"
@@ -151,15 +136,14 @@ bool process_is_started_again(void) {
 }
 
 /* Copies the arguments, because the server blanks secrets in the originals. */
-void process_remember(char **arguments, const char *const *once) {
+void process_remember(char **arguments) {
     is_started_again = getenv(STARTED_AGAIN) != NULL;
     bool is_whole = setenv(STARTED_AGAIN, "1", 1) == 0;
     size_t count = 0;
-    for (size_t i = 0; arguments[i] && count < ARGUMENTS_MAX; i++)
-        if (i == 0 || !is_of_one_start(arguments[i], once)) {
-            remembered[count] = strdup(arguments[i]);
-            is_whole = is_whole && remembered[count++];
-        }
+    for (; is_whole && count < ARGUMENTS_MAX && arguments[count]; count++) {
+        remembered[count] = strdup(arguments[count]);
+        is_whole = remembered[count] != NULL;
+    }
     remembered[is_whole && count < ARGUMENTS_MAX ? count : 0] = NULL;
 }
 

@@ -31,9 +31,8 @@ uint64_t process_raise_files(uint64_t count);
 /* No core dump gets this process's memory, with its keys and passwords. Children inherit that. */
 void process_forbid_core_dumps(void);
 
-/* Remember the program's arguments for process_start_again(). Arguments listed in `once`, which
- * ends with NULL, apply to one start only and are left out. Copies what it keeps. */
-void process_remember(char **arguments, const char *const *once);
+/* Remember the program's arguments for process_start_again(). Copies them. */
+void process_remember(char **arguments);
 
 /* Whether process_start_again() began this process. */
 bool process_is_started_again(void);

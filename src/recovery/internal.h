@@ -5,6 +5,7 @@
 #include "recovery/recovery.h"
 
 #include <limits.h>
+#include <sys/types.h>
 
 /* One reading of the sources. */
 struct recovery {
@@ -70,6 +71,8 @@ static inline bool recovery__is_newer(raft_term term, raft_index index, raft_ter
 /* `<folder>/<name>` in `ret_path`, which is returned. It is empty if that would be too long. */
 const char *recovery__join(const char *folder, const char *name, char ret_path[PATH_MAX]);
 bool recovery__has(const char *folder, const char *name);
+/* Reads the beginning of a file, and appends a zero. Returns its length, or -1 with errno. */
+ssize_t recovery__read_file(const char *folder, const char *name, char *buffer, size_t capacity);
 bool recovery__is_same_file(const char *path, const char *other);
 
 /* etcd's folder member/, given the data directory, that folder, or the database in it. */
@@ -78,9 +81,32 @@ bool recovery__find_member(const char *path, char ret_member[PATH_MAX]);
 MUST_USE enum status recovery__kind_of(const char *path, enum recovery_kind *ret_kind,
                                        struct failure *failure);
 
-/* If the directory has etcd data, records that Phalanx's data supersedes it. Also records `member`
- * as the converted member, or removes that record if its ID is 0 (start.c). */
-MUST_USE enum status recovery__supersede_etcd(const char *directory,
-                                              const struct node_etcd_log *member);
+/* ---- A server's directory (survey.c, record.c, markers.c) ------------------------------------ */
+
+#define RECOVERY_ETCD_DATABASE "member/snap/db"
+#define RECOVERY_ETCD_LOG_FORMAT "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64
+
+/* Identifies member/ by its contents. 0: it has no readable database, and errno says why. */
+uint64_t recovery__fingerprint(const char *directory);
+void recovery__mark_converted(const char *directory);
+bool recovery__is_blank(const char *directory);
+
+/* Records that the data which an operator restores takes the place of member/. */
+MUST_USE enum status recovery__supersede_etcd(const char *directory, struct failure *failure);
+
+MUST_USE enum status recovery__read_record(const char *directory, struct node_record *record,
+                                           struct failure *failure);
+
+/* What an older version's marker says about etcd's database. */
+enum recovery_stamp {
+    RECOVERY_STAMP_NONE,
+    RECOVERY_STAMP_SAME,
+    RECOVERY_STAMP_SAME_SIZE, /* with another time, as after `cp -r` */
+};
+
+/* Adds the marker files of an older version to `record`. False: there are none. */
+bool recovery__read_markers(const char *directory, struct node_record *record,
+                            enum recovery_stamp *ret_stamp);
+bool recovery__remove_markers(int folder);
 
 #endif

@@ -4,6 +4,7 @@
 #include "recovery/internal.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -18,6 +19,17 @@ const char *recovery__join(const char *folder, const char *name, char ret_path[P
 bool recovery__has(const char *folder, const char *name) {
     char path[PATH_MAX];
     return access(recovery__join(folder, name, path), F_OK) == 0;
+}
+
+ssize_t recovery__read_file(const char *folder, const char *name, char *buffer, size_t capacity) {
+    char path[PATH_MAX];
+    int fd = open(recovery__join(folder, name, path), O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return -1;
+    ssize_t len = read(fd, buffer, capacity - 1);
+    buffer[len > 0 ? len : 0] = '\0';
+    (void)close(fd); /* only read from */
+    return len;
 }
 
 bool recovery__is_same_file(const char *path, const char *other) {

@@ -120,10 +120,21 @@ enum status recovery_inspect(const struct recovery_sources *sources,
 
 /* ---- Building ------------------------------------------------------------------------------ */
 
+static bool replaces_target(const struct recovery *r) {
+    char parent[PATH_MAX];
+    for (size_t i = 0; i < r->sources->count && r->result.kind == RECOVERY_DIRECTORY; i++) {
+        const char *path = r->sources->paths[i];
+        bool is_aside = recovery__is_same_file(recovery__join(path, "..", parent), r->target_path);
+        if (is_aside ? recovery__is_blank(r->target_path)
+                     : recovery__is_same_file(path, r->target_path))
+            return true;
+    }
+    return false;
+}
+
 static enum status begin(struct recovery *r, const struct recovery_target *target) {
-    for (size_t i = 0; i < r->sources->count && r->result.kind == RECOVERY_DIRECTORY; i++)
-        if (recovery__is_same_file(r->sources->paths[i], r->target_path))
-            return store_restore_new_replacing(target->directory, target->name, &r->restore);
+    if (target->is_starting ? recovery__has(r->target_path, "log") : replaces_target(r))
+        return store_restore_new_replacing(target->directory, target->name, &r->restore);
     return store_restore_new(target->directory, target->name, &r->restore);
 }
 
@@ -161,8 +172,8 @@ enum status recovery_build(const struct recovery_sources *sources,
         status = read_sources(&r);
     if (status == STATUS_OK && target->bump != 0)
         status = bump(&r, target->bump);
-    if (status == STATUS_OK)
-        status = recovery__supersede_etcd(r.target_path, &r.result.etcd_member);
+    if (status == STATUS_OK && !target->is_starting)
+        status = recovery__supersede_etcd(r.target_path, failure);
     if (status == STATUS_OK)
         status = store_restore_install(r.restore, target->role);
     if (status == STATUS_OK)

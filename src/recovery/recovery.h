@@ -11,6 +11,7 @@
 
 #include "backup/archive.h"
 #include "base/failure.h"
+#include "node/node_startup.h"
 #include "store/restore.h"
 
 struct recovery_sources {
@@ -74,11 +75,13 @@ int64_t recovery_safe_bump(uint64_t written_at_ms);
 int64_t recovery_backup_bump(const struct backup_archive *archive, int64_t revision);
 
 struct recovery_target {
-    /* Either holds no data, or is one of the sources, whose data is then set aside. */
+    /* Holds no data, or is one of the sources, or is a blank node with a source in aside-N. Any
+     * stores in it are set aside. */
     struct store_directory *directory;
     const char *name; /* NULL: the first start names the node */
     int64_t bump;     /* 0: none */
     enum store_restore_role role;
+    bool is_starting; /* a server rebuilds its own directory, and keeps the record itself */
 };
 
 /* Make the target a node of a new cluster, completely or not at all. */
@@ -86,22 +89,30 @@ MUST_USE enum status recovery_build(const struct recovery_sources *sources,
                                     const struct recovery_target *target,
                                     struct recovery_result *ret_result, struct failure *failure);
 
-enum recovery_wish {
-    RECOVERY_SERVE,
-    RECOVERY_FORCE,  /* --force-new-cluster */
-    RECOVERY_REJOIN, /* --rejoin: the directory's data is not wanted */
-};
+/* ---- For a server, which has locked the directory -------------------------------------------- */
 
-/* What a server does before it opens its stores: finish an interrupted replacement, convert the
- * data of an etcd in the directory, and carry out --force-new-cluster. Logs what it does. `wal_dir`
- * is etcd's --wal-dir, or NULL.
- *
- * STATUS_PRECONDITION  only the operator can decide which data to serve. */
-MUST_USE enum status recovery_at_start(struct store_directory *directory, enum recovery_wish wish,
-                                       const char *wal_dir, struct failure *failure);
+/* Describes the directory, and replaces the marker files of older versions by the start-up record.
+ * `wal_dir` is etcd's --wal-dir, or NULL. `flags` are the enum node_flag bits of this start. */
+MUST_USE enum status recovery_survey(const char *directory, const char *wal_dir, unsigned flags,
+                                     struct node_directory *ret_found, struct failure *failure);
 
-/* The etcd member that this node was converted from. --rejoin and a recovery erase the record. */
-struct node_etcd_log recovery_converted_member(const char *directory);
+/* Replaces the start-up record, atomically and durably. STATUS_DISK_FULL, STATUS_IO. */
+enum status recovery_write_record(const char *directory, const struct node_record *record);
+
+/* The number of the newest folder aside-N that holds data, if a cluster has used it; or 0. */
+unsigned recovery_newest_aside(const char *directory);
+
+/* Converts member/, and sets any stores aside once that has succeeded. `options` needs no paths or
+ * callbacks. With `accepts_minority`, the result is a cluster of one with a bumped revision. */
+MUST_USE enum status recovery_convert(struct store_directory *directory,
+                                      struct recovery_sources options,
+                                      struct node_etcd_log *ret_log, uint64_t *ret_fingerprint,
+                                      struct failure *failure);
+
+/* Rebuilds the stores as a cluster of one. Bumps the revision if a cluster has served the data, as
+ * etcd has if the data `is_converted`. */
+MUST_USE enum status recovery_force(struct store_directory *directory, bool is_converted,
+                                    struct failure *failure);
 
 /* STATUS_UNSUPPORTED: another version wrote the directory, which is left unchanged. */
 MUST_USE enum status recovery_check_format(struct store_directory *directory,

@@ -22,6 +22,17 @@ static bool has_folder(const struct store_directory *directory, const char *name
            S_ISDIR(info.st_mode);
 }
 
-void store_keep_etcd_out(const struct store_directory *directory) {
-    create(directory, has_folder(directory, "member") ? "proxy" : "member");
+void store_occupy_member(const struct store_directory *directory) {
+    create(directory, "member");
+}
+
+enum status store_keep_etcd_out(const struct store_directory *directory) {
+    char path[PATH_MAX];
+    store_occupy_member(directory);
+    if (!has_folder(directory, "member"))
+        return STATUS_OK;
+    create(directory, "proxy");
+    return store__directory_join(directory, "proxy", path) == STATUS_OK && store__path_exists(path)
+               ? store__parent_sync(path)
+               : STATUS_IO;
 }

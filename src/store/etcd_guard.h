@@ -7,8 +7,11 @@
 
 #include "store/store.h"
 
-/* Creates the empty file `member`, or `proxy` if etcd's directory `member` exists. Call it once the
- * directory holds our data. Failures are ignored, because our data does not need the files. */
-void store_keep_etcd_out(const struct store_directory *directory);
+/* Creates the empty file `member`, unless that name exists. Failures are ignored, because our data
+ * does not need the file. */
+void store_occupy_member(const struct store_directory *directory);
+
+/* The same, but if etcd's directory `member` exists, creates `proxy` beside it, durably. */
+MUST_USE enum status store_keep_etcd_out(const struct store_directory *directory);
 
 #endif

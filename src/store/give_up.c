@@ -1,7 +1,6 @@
 /* Gives up a damaged log. The folder that it is set aside in gets a mark, which distinguishes it
- * from data that an operator set aside. The directory itself has that mark until the new node is
- * in sync. Only after that does the next corruption remove the marked folders, so that a failing
- * disk does not fill up with copies: before, they may hold the only one. */
+ * from data that an operator set aside. A later corruption removes the marked folders, so that a
+ * failing disk does not fill up with copies. */
 #include "kv/record.h"
 #include "store/internal.h"
 
@@ -12,7 +11,6 @@
 #include <unistd.h>
 
 #define MARK "given-up"
-#define REJOINING "rejoining"
 #define MARK_MODE 0640
 
 /* ---- Marks --------------------------------------------------------------------------------- */
@@ -32,34 +30,6 @@ static enum status put_mark(const struct store_directory *directory, const char 
 static bool has(const struct store_directory *directory, const char *name) {
     char path[PATH_MAX];
     return store__directory_join(directory, name, path) == STATUS_OK && store__path_exists(path);
-}
-
-static enum status remove_mark(const struct store_directory *directory, const char *name) {
-    char path[PATH_MAX];
-    enum status status = store__directory_join(directory, name, path);
-    if (status != STATUS_OK)
-        return status;
-    if (unlink(path) != 0)
-        return errno == ENOENT ? STATUS_OK : STATUS_IO;
-    return store__parent_sync(path);
-}
-
-enum status store_directory_mark_rejoining(struct store_directory *directory) {
-    return put_mark(directory, REJOINING);
-}
-
-bool store_directory_had_others(const struct store_directory *directory) {
-    return has(directory, REJOINING) || has(directory, MARK);
-}
-
-bool store_directory_is_given_up(struct store_directory *directory) {
-    return has(directory, REJOINING) ? store__aside_check(directory) != STATUS_BUSY
-                                     : has(directory, MARK);
-}
-
-enum status store_directory_regain(struct store_directory *directory) {
-    enum status status = remove_mark(directory, MARK);
-    return status == STATUS_OK ? remove_mark(directory, REJOINING) : status;
 }
 
 /* ---- What was given up before -------------------------------------------------------------- */
@@ -102,20 +72,15 @@ static void remove_older(const struct store_directory *directory, const char *ke
         (void)closedir(listing); /* only read from */
 }
 
-enum status store_directory_give_up(struct store_directory *directory,
+enum status store_directory_give_up(struct store_directory *directory, bool removes_older,
                                     char ret_name[STORE_ASIDE_NAME_BYTES]) {
     char name[STORE_ASIDE_NAME_BYTES + sizeof "/" MARK];
-    bool was_in_sync = !store_directory_is_given_up(directory);
-    enum status status = put_mark(directory, MARK);
-    if (status == STATUS_OK) /* so that the next start finishes an interrupted move */
-        status = remove_mark(directory, REJOINING);
-    if (status == STATUS_OK)
-        status = store_directory_set_aside(directory, ret_name);
+    enum status status = store_directory_set_aside(directory, ret_name);
     if (status != STATUS_OK || *ret_name == '\0')
         return status;
     (void)snprintf(name, sizeof name, "%s/" MARK, ret_name);
     status = put_mark(directory, name);
-    if (status == STATUS_OK && was_in_sync)
+    if (status == STATUS_OK && removes_older)
         remove_older(directory, ret_name);
     return status;
 }

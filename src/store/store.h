@@ -51,22 +51,11 @@ const char *store_directory_problem(const struct store_directory *directory);
 MUST_USE enum status store_directory_set_aside(struct store_directory *directory,
                                                char ret_name[STORE_ASIDE_NAME_BYTES]);
 
-/* Give up the data of this directory because its log is damaged: mark the directory, then set
- * everything aside as above. The node that starts in it afterwards may only join the cluster that
- * it was in before; it must not help to bootstrap a new one. The data goes to `ret_name`. What
- * was given up earlier is removed only if store_directory_regain() was called since.
- *
- * If a crash interrupts this, the next start calls it again: store_log_open() returns STATUS_BUSY,
- * and store_directory_is_given_up() is true. */
-MUST_USE enum status store_directory_give_up(struct store_directory *directory,
+/* store_directory_set_aside() for data that the node gives up by itself. With `removes_older`, the
+ * folders of earlier such calls are deleted. Set it only if the node has been in sync since then:
+ * otherwise they may hold the only copy. */
+MUST_USE enum status store_directory_give_up(struct store_directory *directory, bool removes_older,
                                              char ret_name[STORE_ASIDE_NAME_BYTES]);
-/* Call before store_directory_set_aside(), if the node had other members. The directory then counts
- * as given up, except while the move is unfinished: the operator has to repeat that. */
-MUST_USE enum status store_directory_mark_rejoining(struct store_directory *directory);
-bool store_directory_had_others(const struct store_directory *directory); /* has either mark */
-bool store_directory_is_given_up(struct store_directory *directory);
-/* Remove the marks, because the new node is in sync: it has applied the entry that admitted it. */
-MUST_USE enum status store_directory_regain(struct store_directory *directory);
 
 /* The members according to the newest state in the directory, for when the log is damaged. Opens no
  * store. STATUS_NOT_FOUND: there is no state, or it has no configuration yet. */

@@ -1,5 +1,6 @@
 /* Performs the actions of a machine's lifecycle on its disk, as the server does. */
 #include "base/plant.h"
+#include "bootstrap/startup.h"
 #include "bootstrap/story.h"
 
 static void copy(struct note *note, struct bytes value) {
@@ -15,7 +16,8 @@ static raft_index applied_index(const struct disk *disk) {
 }
 
 static void open_log(struct world *w, struct machine *m) {
-    const struct disk *disk = &m->disk;
+    struct disk *disk = &m->disk;
+    disk->has_log = true;
     raft_index last_index =
         disk->members.index > disk->data.index ? disk->members.index : disk->data.index;
     const struct lifecycle_log log = {.status = disk->is_log_corrupt ? STATUS_CORRUPT : STATUS_OK,
@@ -38,19 +40,22 @@ static void open_state(struct world *w, struct machine *m) {
 static void read_notes(struct world *w, struct machine *m) {
     const struct lifecycle_config config = machine_config(w, m);
     struct lifecycle_event event = {.kind = LIFECYCLE_EVENT_NOTES_READ, .notes.config = &config};
+    event.notes.aside =
+        m->disk.files.aside.digest != 0 && m->disk.files.record.founding != NODE_FOUNDS_ANY;
     for (size_t i = 0; i < LIFECYCLE_NOTE_COUNT; i++)
         event.notes.values[i] = bytes_of(m->disk.notes[i].data, m->disk.notes[i].len);
     machine_step(w, m, event);
 }
 
-/* The mark comes first. */
 static void give_up(struct world *w, struct machine *m) {
     check_give_up(w, m);
-    m->disk.is_given_up = true;
-    if (machine_crashes_here(w, m))
-        return;
-    machine_renew(w, m);
-    m->disk.is_given_up = true;
+    directory_set_aside(w, m);
+}
+
+static void set_aside(struct world *w, struct machine *m) {
+    if (lifecycle_status(m->l)->phase == LIFECYCLE_OPENING)
+        directory_check_flag(w, m, NODE_FLAG_REJOIN);
+    directory_set_aside(w, m);
 }
 
 /* ---- Writes ---------------------------------------------------------------------------------- */
@@ -112,7 +117,7 @@ static void install_backup(struct world *w, struct machine *m,
         story_check_restore(w, m);
     else
         check_restore(w, m);
-    machine_renew(w, m);
+    directory_set_aside(w, m);
     operator_install(w, m, &m->replayed);
 }
 
@@ -136,8 +141,11 @@ void actions_perform(struct world *w, struct machine *m, const struct lifecycle_
     case LIFECYCLE_ACTION_OPEN_STATE: open_state(w, m); break;
     case LIFECYCLE_ACTION_READ_NOTES: read_notes(w, m); break;
     case LIFECYCLE_ACTION_GIVE_UP: give_up(w, m); break;
-    case LIFECYCLE_ACTION_REGAIN: m->disk.is_given_up = false; break;
-    case LIFECYCLE_ACTION_SET_ASIDE: machine_renew(w, m); break;
+    case LIFECYCLE_ACTION_WRITE_RECORD: m->disk.files.record = action->record.value; break;
+    case LIFECYCLE_ACTION_CONVERT: directory_convert(w, m, action->is_forced); break;
+    case LIFECYCLE_ACTION_FORCE: directory_force(w, m, action->is_converted); break;
+    case LIFECYCLE_ACTION_KEEP_ETCD_OUT: m->disk.files.has_guard = true; break;
+    case LIFECYCLE_ACTION_SET_ASIDE: set_aside(w, m); break;
     case LIFECYCLE_ACTION_DETACH: detach(w, m); break;
     case LIFECYCLE_ACTION_INSTALL_BACKUP: install_backup(w, m, action); break;
     case LIFECYCLE_ACTION_DISCARD_BACKUP: LOG(w, "%s discards its replay", m->name); break;

@@ -1,4 +1,5 @@
 #include "bootstrap/etcd.h"
+#include "bootstrap/startup.h"
 #include "bootstrap/story.h"
 
 struct cluster *check_cluster(struct world *w, uint64_t id) {
@@ -84,6 +85,11 @@ void check_found(struct world *w, struct machine *m, uint64_t cluster_id,
         story_check_found(w, m, check_cluster(w, cluster_id));
         return;
     }
+    if (w->is_operated) {
+        if (!check_cluster(w, cluster_id)->has_committed)
+            advice_check_found(w, m);
+        return;
+    }
     check_members(w, m, check_cluster(w, cluster_id), members);
     if (w->etcd)
         etcd_check_clusters(w);
@@ -115,13 +121,16 @@ static void check_superseded(struct world *w, const struct machine *m) {
     verdict_fail(&w->verdict, "%s sets aside writes that no cluster has", m->name);
 }
 
-/* Nobody is removed here, and no directory is a copy. */
+/* No directory is a copy here. */
 void check_stop(struct world *w, struct machine *m) {
     enum lifecycle_reason reason = lifecycle_status(m->l)->reason;
     LOG(w, "%s stops for reason %d", m->name, (int)reason);
+    if ((reason == LIFECYCLE_REASON_ADDED_AGAIN && m->is_invited) ||
+        (reason == LIFECYCLE_REASON_TWO_STORES && w->etcd && w->etcd->has_split))
+        return;
     if (reason == LIFECYCLE_REASON_NEVER_STARTED)
         check_drop(w, m);
-    else if (reason == LIFECYCLE_REASON_SUPERSEDED && w->etcd)
+    else if (reason == LIFECYCLE_REASON_SUPERSEDED && w->etcd && !w->is_operated)
         etcd_check_superseded(w, m);
     else if (reason == LIFECYCLE_REASON_SUPERSEDED)
         check_superseded(w, m);
@@ -175,6 +184,8 @@ static bool is_settled_in(struct world *w, const struct machine *m, const struct
     const struct lifecycle_status *status = lifecycle_status(m->l);
     raft_id id = machine_identity(w, m)->id;
     bool is_owed_vote = cluster->base.digest != 0 && !w->has_wiped;
+    if (w->is_operated)
+        return advice_is_settled_in(w, m, cluster);
     if (w->etcd)
         return etcd_is_settled_in(w, m, cluster);
     if (status->is_refusing && w->forced && cluster->base.family == 0 && m->disk.data.digest != 0)

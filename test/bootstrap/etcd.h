@@ -27,7 +27,6 @@ struct etcd_node {
     raft_index commit;
     raft_index synced_commit; /* a mere change of the commit index is not synced */
     raft_index match[ETCD_MACHINES];
-    uint64_t converted_digest; /* of its last conversion; 0: there was none */
 };
 
 struct etcd {
@@ -37,7 +36,7 @@ struct etcd {
     size_t converted_count;
     unsigned used;           /* machines that have been members */
     uint64_t change_percent; /* of the entries */
-    bool has_split; /* the operator went back to etcd on a member that had made a promise */
+    bool has_split;          /* the operator went back to etcd on a member after its commit point */
 };
 
 /* ---- etcd_raft.c ---- */
@@ -63,6 +62,8 @@ void etcd_end(struct world *w);
 void etcd_check_clusters(struct world *w);
 /* A leader accepts writes exactly if a majority of etcd's voters vote in its cluster. */
 void etcd_check_writes(struct world *w, const struct cluster *cluster, size_t voter_count);
+/* The machine has every write of etcd that a running machine has. */
+void etcd_check_forced(struct world *w, const struct machine *chosen);
 void etcd_check_superseded(struct world *w, const struct machine *m);
 bool etcd_is_settled_in(struct world *w, const struct machine *m, const struct cluster *cluster);
 

@@ -37,6 +37,21 @@ void etcd_check_writes(struct world *w, const struct cluster *cluster, size_t vo
         verdict_fail(&w->verdict, "a majority of etcd's voters accepts no writes");
 }
 
+void etcd_check_forced(struct world *w, const struct machine *chosen) {
+    const struct etcd *etcd = w->etcd;
+    if (chosen->disk.members.index > chosen->disk.data.index)
+        return; /* etcd_check_clusters() has seen its cluster */
+    const struct etcd_log *own = &etcd->converted[chosen->disk.data.digest];
+    for (const struct machine *m = w->machines; m < w->machines + ETCD_MACHINES; m++) {
+        const struct etcd_log *other = &etcd->converted[m->disk.files.member.digest];
+        raft_index index = etcd->committed.last;
+        if (!m->is_lost && etcd_log_has(other, &etcd->committed, index) &&
+            !etcd_log_has(own, other, index))
+            verdict_fail(&w->verdict, "%s is to be forced, and %s has more of etcd's writes",
+                         chosen->name, m->name);
+    }
+}
+
 /* Also after a split, when etcd may have acknowledged writes that the cluster lacks. */
 void etcd_check_superseded(struct world *w, const struct machine *m) {
     const struct etcd_log *own = &w->etcd->converted[m->disk.data.digest];
@@ -62,6 +77,11 @@ bool etcd_is_settled_in(struct world *w, const struct machine *m, const struct c
     unsigned roles = node_conversion_roles(&cluster->base.etcd, etcd_id_of(w, m));
     raft_id id = machine_identity(w, m)->id;
     const struct raft_member *member = raft_configuration_find(&cluster->configuration, id);
+    if (!cluster->leader || !cluster->leader->l ||
+        lifecycle_writes(cluster->leader->l, w->now_ms) != NODE_WRITES_OPEN)
+        return false;
+    if (m->disk.files.record.etcd.id == 0) /* its name decides whether it is added */
+        return true;
     if (raft_configuration_find(&cluster->first, id))
         return lifecycle_status(m->l)->phase == LIFECYCLE_SERVING;
     if (!member)

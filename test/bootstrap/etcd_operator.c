@@ -1,5 +1,4 @@
 /* The operator switches machines between etcd and Phalanx. One that runs etcd is `is_lost`. */
-#include "base/plant.h"
 #include "bootstrap/etcd.h"
 
 #define FAMILY 1
@@ -31,24 +30,12 @@ static struct node_conversion conversion_of(const struct etcd_node *node) {
     return c;
 }
 
-/* As recovery_at_start() does. False: it refuses to start. */
-static bool convert(struct world *w, struct machine *m) {
-    struct etcd_node *node = node_of(w, m);
-    uint64_t digest = digest_of(w->etcd, &node->log);
-    if (digest == node->converted_digest ||
-        (node->converted_digest != 0 && PLANTED(stale_conversion_is_kept)))
-        return true;
-    if (m->disk.members.index > m->disk.data.index)
-        return false;
-    node->converted_digest = digest;
-    const struct data data = {.digest = digest,
-                              .family = FAMILY,
-                              .term = node->log.entries[node->log.last].term,
-                              .index = node->log.last,
-                              .etcd = conversion_of(node)};
-    machine_renew(w, m);
-    operator_install(w, m, &data);
-    return true;
+static struct data member_folder_of(struct world *w, const struct etcd_node *node) {
+    return (struct data){.digest = digest_of(w->etcd, &node->log),
+                         .family = FAMILY,
+                         .term = node->log.entries[node->log.last].term,
+                         .index = node->log.last,
+                         .etcd = conversion_of(node)};
 }
 
 /* --initial-cluster may name any of the machines. */
@@ -72,26 +59,36 @@ static void switch_to_phalanx(struct world *w, struct machine *m) {
     }
     LOG(w, "%s switches to Phalanx at %llu, committed %llu", m->name,
         (unsigned long long)node->log.last, (unsigned long long)node->commit);
-    if (node->converted_digest == 0 && sim_random_percent(&w->random, 5)) {
-        LOG(w, "%s has lost its data", m->name);
-    } else if (!convert(w, m)) {
-        return;
+    bool is_voter =
+        w->etcd->committed.entries[w->etcd->committed.last].voters >> (m - w->machines) & 1;
+    m->disk.files.member = member_folder_of(w, node);
+    if (is_voter && m->setup.name_count > 1 && sim_random_percent(&w->random, 8)) {
+        LOG(w, "%s has lost member/", m->name);
+        m->disk.files.member = (struct data){0};
     }
     m->is_lost = false;
     machine_later(w, m, EVENT_START, sim_random_below(&w->random, 20 * w->retry_ms), 0);
 }
 
-/* The manual allows it on a member that still waits for its majority. */
+/* The old image starts wherever nothing keeps it out. A careless operator removes the guard. */
 static void go_back(struct world *w, struct machine *m) {
-    bool is_waiting = m->disk.notes[LIFECYCLE_NOTE_BOOTSTRAP].len == 0 && m->write_count == 0 &&
-                      m->disk.data.digest != 0 && m->disk.members.index <= m->disk.data.index;
-    if (m->is_lost || node_of(w, m)->converted_digest == 0 || !(is_waiting || w->is_careless))
+    struct files *files = &m->disk.files;
+    if (m->is_lost || files->member.digest == 0 || (files->has_guard && !w->is_careless))
         return;
     LOG(w, "%s goes back to etcd", m->name);
-    w->etcd->has_split |= !is_waiting;
+    w->etcd->has_split |= files->has_guard;
+    files->has_guard = false;
     machine_crash(w, m);
     m->is_lost = true;
     node_of(w, m)->runs = true;
+}
+
+static void lose(struct world *w, struct machine *m) {
+    if (m->is_lost || w->seed % 3 != 0)
+        return;
+    LOG(w, "%s is lost after its conversion", m->name);
+    machine_crash(w, m);
+    m->is_lost = true;
 }
 
 static void run_etcd(struct world *w, uint64_t steps_max) {
@@ -123,18 +120,31 @@ void etcd_go_on(struct world *w) {
             switch_to_phalanx(w, &w->machines[i]);
         else if (sim_random_percent(&w->random, 10))
             go_back(w, &w->machines[i]);
+        else if (sim_random_percent(&w->random, 4))
+            lose(w, &w->machines[i]);
     }
     run_etcd(w, 60);
+}
+
+/* It is lost after a promise, or its last member change would cost etcd its majority too. */
+static bool may_block(struct world *w, const struct machine *m, unsigned converted) {
+    const struct etcd_log *log = &node_of(w, m)->log;
+    unsigned voters = log->entries[log->last].voters;
+    if (m->is_lost)
+        return m->disk.files.has_guard;
+    return log->last > w->etcd->committed.last &&
+           2 * __builtin_popcount(voters & converted) <= __builtin_popcount(voters);
 }
 
 void etcd_end(struct world *w) {
     unsigned converted = 0;
     for (size_t i = 0; i < ETCD_MACHINES; i++) {
         switch_to_phalanx(w, &w->machines[i]);
-        converted |= (unsigned)(!w->machines[i].is_lost && w->etcd->nodes[i].converted_digest) << i;
+        converted |= (unsigned)(!w->machines[i].is_lost && w->machines[i].disk.files.member.digest)
+                     << i;
     }
-    w->is_careless = w->etcd->has_split;
+    w->is_careless = w->etcd->has_split || converted == 0;
     w->needs_operator = !etcd_raft_has_quorum(w->etcd, converted);
-    for (size_t i = 0; i < ETCD_MACHINES; i++) /* or one that has promised is down for good */
-        w->needs_operator |= w->machines[i].is_lost && w->etcd->nodes[i].converted_digest != 0;
+    for (size_t i = 0; i < ETCD_MACHINES; i++)
+        w->needs_operator |= may_block(w, &w->machines[i], converted);
 }

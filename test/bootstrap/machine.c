@@ -1,5 +1,5 @@
 /* One machine: its process, and the events of its lifecycle. */
-#include "bootstrap/world.h"
+#include "bootstrap/startup.h"
 
 struct identity *machine_identity(struct world *w, const struct machine *m) {
     return &w->identities[m->identity];
@@ -75,7 +75,7 @@ void machine_wipe(struct world *w, struct machine *m) {
 
 void machine_reset(struct world *w, struct machine *m) {
     machine_crash(w, m);
-    m->resets = true;
+    m->resets = !(m->disk.files.record.obeyed_flags & NODE_FLAG_RESET_BOOTSTRAP);
     machine_start(w, m);
     m->resets = false;
 }
@@ -139,8 +139,9 @@ static void step_kind(struct world *w, struct machine *m, enum lifecycle_event_k
 struct lifecycle_config machine_config(const struct world *w, const struct machine *m) {
     struct lifecycle_config config = {.name_count = w->has_names ? w->machine_count : 0,
                                       .expect = w->expect,
-                                      .resets_bootstrap = m->resets,
-                                      .forces_new_cluster = m->forces && !m->disk.has_committed,
+                                      .is_etcd = w->has_runbooks,
+                                      .flags =
+                                          m->flags | (m->resets ? NODE_FLAG_RESET_BOOTSTRAP : 0U),
                                       .has_backup = w->past >= PAST_LOST,
                                       .restores_backup =
                                           w->past >= PAST_LOST_AUTO && !m->setup.lacks_auto,
@@ -155,7 +156,6 @@ struct lifecycle_config machine_config(const struct world *w, const struct machi
         config.has_backup = config.restores_backup = false;
         config.joins_existing = true;
         config.is_alone = m->setup.name_count == 1;
-        config.etcd_member_id = index_of(w, m) + 1;
     }
     config.expect = m->setup.expect;
     config.name_count = m->setup.name_count;
@@ -174,16 +174,20 @@ void machine_start(struct world *w, struct machine *m) {
     m->has_started = true;
     m->resumed_ms = w->now_ms;
     m->write_count_of_clients = 0;
+    const struct node_directory found = directory_survey(w, m);
+    m->used_flags &= m->flags;
     m->l = lifecycle_new(&config);
     CHECK(m->l);
     LOG(w, "%s starts as %016llx", m->name, (unsigned long long)machine_identity(w, m)->id);
     machine_step(w, m,
                  (struct lifecycle_event){.kind = LIFECYCLE_EVENT_DIRECTORY_OPENED,
-                                          .is_given_up = m->disk.is_given_up});
+                                          .directory = {&found, &config}});
     if (m->l && lifecycle_status(m->l)->phase != LIFECYCLE_STOPPING)
         machine_step(w, m,
                      (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STARTED,
                                               .self = machine_identity(w, m)->id});
+    if (m->l && lifecycle_status(m->l)->phase != LIFECYCLE_STOPPING)
+        m->used_flags = m->flags;
     if (m->l)
         machine_later(w, m, EVENT_LOOK, sim_random_below(&w->random, w->retry_ms), 0);
 }

@@ -22,12 +22,13 @@ struct totals {
 
 static const struct usage usage = {
     "bootstrap-sim",
-    "usage: bootstrap-sim [--seed N | --seeds A..B] [--story | --etcd] [--verbose] [--go-on]\n"
-    "                     [--plant NAME]\n"
+    "usage: bootstrap-sim [--seed N | --seeds A..B] [--story | --etcd | --runbooks]\n"
+    "                     [--verbose] [--go-on] [--plant NAME]\n"
     "  --seed N      one run: the same seed gives the same run\n"
     "  --seeds A..B  many; stops at the first one that fails\n"
     "  --story       an operator changes, loses and restores a cluster with BACKUP_RESTORE=auto\n"
     "  --etcd        the members of an etcd cluster convert in place\n"
+    "  --runbooks    an operator leaves one-time flags set, and runs etcd's runbooks\n"
     "  --verbose     what happens, line by line\n"
     "  --go-on       do not stop at a failure\n"
     "  --plant NAME  with that bug (in bootstrap-sim-planted); `list` names them\n",
@@ -35,10 +36,15 @@ static const struct usage usage = {
 
 static struct settings settings_of(int argc, char **argv) {
     static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},  {"seeds", required_argument, NULL, 'r'},
-        {"verbose", no_argument, NULL, 'v'},     {"go-on", no_argument, NULL, 'g'},
-        {"plant", required_argument, NULL, 'p'}, {"story", no_argument, NULL, 't'},
-        {"etcd", no_argument, NULL, 'e'},        {NULL, 0, NULL, 0},
+        {"seed", required_argument, NULL, 's'},
+        {"seeds", required_argument, NULL, 'r'},
+        {"verbose", no_argument, NULL, 'v'},
+        {"go-on", no_argument, NULL, 'g'},
+        {"plant", required_argument, NULL, 'p'},
+        {"story", no_argument, NULL, 't'},
+        {"etcd", no_argument, NULL, 'e'},
+        {"runbooks", no_argument, NULL, 'b'},
+        {NULL, 0, NULL, 0},
     };
     struct settings s = {.first = 1, .last = 100};
     int option;
@@ -49,6 +55,7 @@ static struct settings settings_of(int argc, char **argv) {
         case 'v': s.is_verbose = true; break;
         case 't': s.kind = WORLD_STORY; break;
         case 'e': s.kind = WORLD_ETCD; break;
+        case 'b': s.kind = WORLD_RUNBOOKS; break;
         case 'g': s.goes_on = true; break;
         case 'p': s.plant = optarg; break;
         default: usage_refuse(&usage, "what is that?");
@@ -77,7 +84,8 @@ static void add(struct totals *t, const struct world *w) {
 }
 
 static void report(const struct settings *s, const struct world *w) {
-    static const char *const flags[] = {"", [WORLD_STORY] = " --story", [WORLD_ETCD] = " --etcd"};
+    static const char *const flags[] = {
+        "", [WORLD_STORY] = " --story", [WORLD_ETCD] = " --etcd", [WORLD_RUNBOOKS] = " --runbooks"};
     if (w->verdict.has_failed)
         printf("seed %" PRIu64 " FAILED: %s\n  again: bootstrap-sim --seed %" PRIu64 "%s%s%s\n",
                w->seed, w->verdict.failure, w->seed, flags[s->kind], s->plant ? " --plant " : "",

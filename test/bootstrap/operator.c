@@ -65,25 +65,19 @@ void operator_restore(struct world *w, struct machine *m) {
     operator_install(w, m, &data);
 }
 
-/* As recovery_at_start() does: a node that has left its cluster of one is rebuilt, and then has no
- * family. */
 void operator_force(struct world *w) {
     struct machine *m = w->forced;
-    if (!m || m->forces)
+    if (!m || m->flags != 0)
         return;
     LOG(w, "%s is forced", m->name);
     machine_crash(w, m);
-    m->forces = true;
-    if (m->disk.cluster_id != 0)
-        return;
-    const struct data data = {.digest = m->disk.data.digest, .index = m->disk.data.index};
-    machine_renew(w, m);
-    operator_install(w, m, &data);
+    m->flags = NODE_FLAG_FORCE_NEW_CLUSTER;
 }
 
 static bool has_promised(const struct machine *m) {
-    return m->disk.notes[LIFECYCLE_NOTE_BOOTSTRAP].len > 0 || m->disk.is_given_up ||
-           m->write_count > 0 || m->disk.cluster_id != 0;
+    return m->disk.notes[LIFECYCLE_NOTE_BOOTSTRAP].len > 0 ||
+           m->disk.files.record.founding != NODE_FOUNDS_ANY || m->write_count > 0 ||
+           m->disk.cluster_id != 0;
 }
 
 bool operator_may_wipe(struct world *w, const struct machine *m) {

@@ -62,6 +62,11 @@ static const struct plant plants[] = {
     {"doubt_is_ignored", "a member that knows etcd's last change to be committed is not asked"},
     {"uncommitted_entries_count", "a late member of etcd with a longer log never joins"},
     {"yield_committed_entries", "a member of etcd sets aside what etcd has committed since"},
+    {"promise_before_commit_point", "etcd can start again on a member that has made a promise"},
+    {"unproven_conversion_counts", "a conversion counts although etcd may have run since"},
+    {"advice_forces_this_node", "a node advises forcing itself, whatever its peers have"},
+    {"flag_acts_at_every_start", "a one-time flag that stays set acts again"},
+    {"rejoined_node_founds", "nodes that have set their data aside create an empty cluster"},
     {"stale_conversion_is_kept", "a member that went back to etcd keeps its first conversion"},
 };
 

@@ -1,5 +1,6 @@
 /* As much of Raft as bootstrap meets. */
 #include "bootstrap/etcd.h"
+#include "bootstrap/startup.h"
 #include "bootstrap/story.h"
 
 static bool runs(const struct world *w, const struct machine *m, uint64_t cluster_id) {
@@ -57,10 +58,16 @@ void raft_replay(struct world *w, struct machine *m) {
 struct lifecycle_event raft_tend_event(struct world *w, const struct machine *m) {
     const struct cluster *cluster = check_cluster(w, m->disk.cluster_id);
     const struct machine *leader = cluster ? cluster->leader : NULL;
+    if (leader && w->has_runbooks &&
+        !raft_configuration_find(&cluster->configuration, machine_identity(w, m)->id))
+        leader = NULL;
     return (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND,
                                     .tend = {.leads = leader == m,
                                              .has_leader = leader && network_can_talk(w, leader, m),
-                                             .last_index = m->disk.members.index,
+                                             .last_index = m->disk.cluster_id != 0
+                                                               ? directory_position(&m->disk)
+                                                               : 0,
+                                             .last_term = directory_term(&m->disk),
                                              .write_count = m->write_count_of_clients}};
 }
 
@@ -118,7 +125,9 @@ static void admit(struct world *w, struct cluster *cluster, const struct machine
         (w->story && (lifecycle_writes(leader->l, w->now_ms) != NODE_WRITES_OPEN ||
                       m->is_retired != leader->is_retired)))
         return;
-    bool has_returned = w->story && raft_remove(cluster, m->name);
+    if (w->has_runbooks && m->disk.has_committed) /* it was removed */
+        return;
+    bool has_returned = (w->story || w->is_operated) && raft_remove(cluster, m->name);
     if (!is_restored && !has_returned && !m->is_invited)
         return;
     bool is_learner = was_in_etcd && !(roles & NODE_ETCD_VOTER);
@@ -153,7 +162,9 @@ void raft_round(struct world *w) {
         if (!leader || sim_random_percent(&w->random, 50))
             continue;
         commit(w, cluster, leader);
-        if (leader->l && w->etcd)
+        if (leader->l && (w->etcd || w->is_operated))
+            advice_replicate(w, cluster);
+        if (leader->l && w->etcd && !w->is_operated)
             etcd_check_writes(w, cluster, count_voters(cluster));
         if (leader->l)
             take_in(w, cluster, leader);

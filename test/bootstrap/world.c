@@ -1,4 +1,5 @@
 #include "bootstrap/etcd.h"
+#include "bootstrap/startup.h"
 #include "bootstrap/story.h"
 
 #include <stdlib.h>
@@ -129,7 +130,9 @@ void world_tell_who_waits(struct world *w) {
         }
 }
 
+/* The operator acts only after a fault that calls for it, and only when waiting has not helped. */
 static void run(struct world *w) {
+    size_t advice_left = 3;
     struct event event;
     while (!w->verdict.has_failed && events_take(w, &event)) {
         w->now_ms = event.at_ms;
@@ -138,14 +141,16 @@ static void run(struct world *w) {
         handle(w, &event);
         if (w->has_faults)
             continue;
-        if ((w->is_careless || w->needs_operator) &&
-            w->now_ms > w->faults_end_ms + 150 * w->retry_ms)
+        if (w->is_careless && w->now_ms > w->faults_end_ms + 150 * w->retry_ms)
             return;
         if (check_is_settled(w)) {
             w->settled_ms = w->now_ms;
             return;
         }
         if (w->now_ms > w->faults_end_ms + TIME_LIMIT_RETRIES * w->retry_ms) {
+            w->faults_end_ms = w->now_ms;
+            if (w->needs_operator && advice_left-- > 0 && advice_follow(w))
+                continue;
             world_tell_who_waits(w);
             verdict_fail(&w->verdict, "no cluster of all within %d retries", TIME_LIMIT_RETRIES);
         }
@@ -173,6 +178,22 @@ static void run_bootstrap(struct world *w) {
     run(w);
 }
 
+static void run_runbooks(struct world *w) {
+    choose_weather(w);
+    w->machine_count = w->expect = sim_random_between(&w->random, 1, 5);
+    w->has_names = w->is_operated = w->has_runbooks = true;
+    w->is_careless = false;
+    prepare(w);
+    run(w);
+    for (int left = 4; left > 0 && !w->verdict.has_failed; left--) {
+        runbooks_begin(w);
+        w->has_faults = true;
+        w->faults_end_ms = w->now_ms + sim_random_between(&w->random, 5, 150) * w->retry_ms;
+        events_add(w, 1, (struct event){.kind = EVENT_FAULT});
+        run(w);
+    }
+}
+
 static void run_etcd(struct world *w) {
     struct etcd *etcd = calloc(1, sizeof *etcd);
     CHECK(etcd);
@@ -192,6 +213,8 @@ void world_run(struct world *w, uint64_t seed, enum world_kind kind, bool is_ver
     w->listing_cost = 1;
     if (kind == WORLD_STORY)
         run_story(w);
+    else if (kind == WORLD_RUNBOOKS)
+        run_runbooks(w);
     else if (kind == WORLD_ETCD)
         run_etcd(w);
     else

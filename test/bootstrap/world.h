@@ -76,6 +76,15 @@ struct note {
     size_t len;
 };
 
+/* What lies beside the stores, and stays when they are set aside. */
+struct files {
+    struct node_record record;
+    struct data member; /* etcd's folder member/; its digest is its fingerprint */
+    struct data aside;  /* what `phalanx recover` makes of the newest aside-N */
+    bool has_aside;
+    bool has_guard; /* etcd cannot start */
+};
+
 /* The disk of a machine: survives crashes, not wipes. */
 struct disk {
     struct note notes[LIFECYCLE_NOTE_COUNT];
@@ -83,7 +92,10 @@ struct disk {
     uint64_t cluster_id;
     struct raft_configuration members;
     bool has_committed;
-    bool is_given_up;
+    struct files files;
+    raft_index written_index; /* by advice_replicate() */
+    raft_term written_term;
+    bool has_log;
     bool is_log_corrupt;
 };
 
@@ -140,7 +152,8 @@ struct machine {
     bool is_lost;        /* or turned off */
     bool has_started;    /* ever; until then it may be a member of the old cluster */
     bool resets;         /* its next start has --reset-bootstrap */
-    bool forces;         /* its starts have --force-new-cluster, until it has committed */
+    unsigned flags;      /* the one-time flags that stay set */
+    unsigned used_flags; /* those with which it has run */
     /* The server's memory. */
     bool is_performing;
     struct lifecycle_action writes[WRITES_MAX]; /* in flight, the oldest first */
@@ -163,6 +176,7 @@ struct cluster {
     bool has_committed;
     struct machine *leader; /* in the last round; NULL: none */
     struct content content;
+    uint64_t entry_count;   /* by advice_replicate() */
     bool is_replaced;       /* a later automatic restore has accepted a write */
     uint64_t fenced_at_ms;  /* the last seal before it was replaced */
     uint64_t cut_off_at_ms; /* it last served while it could not reach the archive; 0: never */
@@ -220,7 +234,10 @@ struct world {
     struct story *story;    /* NULL: there is none */
     struct etcd *etcd;      /* likewise */
     struct machine *forced; /* the operator will force it, as the majority is away; or NULL */
-    bool needs_operator;    /* a fault has left a state in which waiting is right */
+    bool needs_operator;    /* a fault has left a state that only an operator can end */
+    bool is_operated;       /* the operator replaces clusters, so the checks of startup.h apply */
+    bool has_runbooks;
+    raft_index acknowledged_index;
     bool has_wiped;
     /* The weather, by seed. */
     bool has_faults;  /* now */
@@ -259,7 +276,7 @@ struct world {
     } while (0)
 
 /* ---- world.c ---- */
-enum world_kind { WORLD_BOOTSTRAP, WORLD_STORY, WORLD_ETCD };
+enum world_kind { WORLD_BOOTSTRAP, WORLD_STORY, WORLD_ETCD, WORLD_RUNBOOKS };
 void world_run(struct world *w, uint64_t seed, enum world_kind kind, bool is_verbose);
 void world_tell_who_waits(struct world *w);
 

@@ -163,7 +163,7 @@ def expect_waiting_after_a_rejoin(node):
 @test
 def a_member_that_could_bootstrap_alone_waits_for_its_cluster_after_a_rejoin(story):
     first, *others = stopped_after_growing(story)
-    for rename in (1, 2, 2):  # killed with nothing moved, then with the log, then with the state too
+    for rename in (2, 2):  # killed with the log moved, then with the state too
         first.launch("--rejoin", under=with_fault("/^rename", f"signal=KILL:when={rename}")).exit_status()
         expect(first.launch().exit_status() == 14, "an interrupted --rejoin must be repeated", first.log())
     expect(not list(first.data_dir.glob("*/data.mdb")), "a store has not moved")
@@ -172,7 +172,7 @@ def a_member_that_could_bootstrap_alone_waits_for_its_cluster_after_a_rejoin(sto
         node.launch()
     first.wait_until_ready(60)
     expect(first.get("key").value == b"value")
-    wait_until(lambda: not (first.data_dir / "rejoining").exists(), 20, "that the marker is removed")
+    wait_until(lambda: "founding 0" in (first.data_dir / "startup").read_text(), 20, "that it is in sync")
 
 
 @test

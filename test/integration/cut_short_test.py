@@ -77,26 +77,27 @@ def a_setting_aside_that_was_killed_is_refused_until_it_is_repeated(story):
     refused = 0
     for system_call in ("rename", "mkdir"):
         for number in range(1, 100):
-            server = story.server().start()
+            server = story.server(NODE_ID="a").start()
             server.client().put("key", "value")
             server.kill()
+            server.settings.update(PEERS="other=127.0.0.1:1")
             server.launch("--rejoin", under=with_fault(system_call, f"signal=KILL:when={number}"))
             wait_until(lambda: server.is_serving() or not server.is_running(), 20, "start or end")
             if server.is_running():
                 server.kill()
                 break
+            server.exit_status()
             server.launch()
             wait_until(lambda: server.is_serving() or not server.is_running(), 20, "start or end")
             if server.is_running():
-                server.wait_until_ready()
-                has_key = server.client().get("key").found
-                expect(has_key or any(server.data_dir.glob("aside-*[0-9]")), system_call, number)
+                is_aside = any(server.data_dir.glob("aside-*[0-9]"))
+                expect(is_aside or server.wait_until_ready().get("key").found, system_call, number)
                 server.kill()
                 continue
             expect(server.exit_status() == CUT_SHORT, server.log())
             expect("start with --rejoin again" in server.log(), server.log())
             refused += 1
-            server.start("--rejoin")
+            server.launch("--rejoin").wait_for_log("msg=serving")
             expect(any(server.data_dir.glob("aside-*[0-9]/log/data.mdb")), "it is not kept")
             server.kill()
     expect(refused > 1, refused)

@@ -53,7 +53,7 @@ def a_stale_conversion_is_repeated_and_a_forced_one_is_bumped(story):
     behind.kill()
     shutil.rmtree(behind.data_dir / "member")
     (middle.data_dir / "member").rename(behind.data_dir / "member")  # as if etcd had run there again
-    (behind.data_dir / "proxy").unlink()
+    expect(not (behind.data_dir / "proxy").exists(), "etcd could not have started")
     behind.run().wait_for_log(WAITS, 60)
     expect("converted again" in behind.log(), behind.log())
     behind.kill()
@@ -75,7 +75,7 @@ def the_newest_member_accepts_no_write_alone(story):
     _, middle, behind = stored_members(story)
     behind.run().wait_for_log(WAITS, 60)
     behind.kill()
-    behind.run(under=with_fault("rename,renameat,renameat2", "signal=KILL"))  # when it sets its data aside
+    behind.run(under=with_fault("rename,renameat,renameat2", "signal=KILL:when=2"))  # when it sets its data aside
     middle.run()
     behind.exit_status(60)
     middle.wait_for_log("before it accepts writes", 60)
@@ -100,10 +100,10 @@ def a_member_that_rejoins_with_stale_flags_starts_no_empty_cluster(story):
     closed = member.new_url().encode()
     database.write_bytes(re.sub(rb"http://127.0.0.1:\d{5}", closed, database.read_bytes()))
     for extra in (["--", "--rejoin"], []):
-        member.launch(*flags, *extra).wait_for_log("waiting for 2 of 3", 60)
+        member.launch(*flags, *extra).wait_for_log("waits for its cluster", 60)
         member.kill()
     database.write_bytes(bytes(2**16))
-    expect(member.launch(*flags, "--", "--rejoin").exit_status(60) == 2 and "cannot be read" in member.log())
+    expect(member.launch(*flags, "--", "--rejoin").exit_status(60) == 2 and "name no other member" in member.log())
 
 
 if __name__ == "__main__":

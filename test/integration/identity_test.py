@@ -28,6 +28,17 @@ def key_of(server):
     return found.value if found.found else None
 
 
+ABSENT_PEER = "other=127.0.0.1:1"
+
+
+def expect_blank(server, *flags):
+    """It has no data, and waits for its cluster."""
+    server.settings["PEERS"] = ABSENT_PEER
+    server.launch(*flags).wait_for_log(" msg=serving .* last_index=0 ")
+    server.wait_for_log("waits for its cluster")
+    server.kill()
+
+
 def expect_refused(server, *told, status=13):
     server.launch()
     expect(server.exit_status() == status, server.log())
@@ -76,13 +87,10 @@ def adopts_another_name_and_keeps_the_data(story):
 def rejoins_blank_and_keeps_what_it_held_aside(story):
     server = used(story)
     server.settings["NODE_ID"] = "node-2"
-    server.start("--rejoin")
+    expect_blank(server, "--rejoin")
     expect(identity(server) != server.identity)
-    expect(key_of(server) is None)
     expect(re.search("level=warn .*folder=aside-1", server.log()), server.log())
-    server.kill()
-    server.start()
-    expect(key_of(server) is None)
+    expect_blank(server)
 
     former = story.server(server.data_dir / "aside-1", NODE_ID="node-1").start()
     expect(identity(former) == server.identity)
@@ -94,8 +102,7 @@ def rejoins_with_a_log_that_is_damaged(story):
     server = used(story)
     os.truncate(server.data_dir / "log/data.mdb", 5000)
     expect_refused(server, status=12)
-    server.start("--rejoin")
-    expect(key_of(server) is None)
+    expect_blank(server, "--rejoin")
 
 
 def stopped_member(story):
@@ -190,21 +197,22 @@ def what_is_left(server):
 def check_left(server, left):
     if left == "part":
         expect_refused(server, "--rejoin", "interrupted", status=14)
-        return
-    server.start()
-    expect(key_of(server) == (b"value" if left == "whole" else None), left)
-    server.kill()
+    elif left == "blank":
+        expect_blank(server)
+    else:
+        expect(key_of(server.start()) == b"value")
+        server.kill()
 
 
 def crash(story, system_call, number):
     """Returns what was left; None: it did not come that far."""
     server = used(story)
+    server.settings["PEERS"] = ABSENT_PEER
     if not kill_at(server, system_call, number):
         return None
     left = what_is_left(server)
     check_left(server, left)
-    server.start("--rejoin")
-    expect(key_of(server) is None)
+    expect_blank(server, "--rejoin")
     expect(not list(server.data_dir.glob("*.part")))
     former = story.server(server.data_dir / "aside-1", NODE_ID="node-1").start()
     expect(identity(former) == server.identity)

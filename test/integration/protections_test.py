@@ -64,7 +64,7 @@ def the_key_is_remembered_after_a_recovery_and_after_the_data_is_set_aside(story
         done = story.cli("recover", node.data_dir, "-data-dir", target.data_dir)
         expect(done.status == 0, done)
         expect_refusal(target)
-    node.launch("--rejoin").wait_for_log("set aside the contents")
+    node.launch("--rejoin", "--peers=other=127.0.0.1:1").wait_for_log("set aside the contents")
     node.kill()
     expect_refusal(node)
 

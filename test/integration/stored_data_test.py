@@ -39,7 +39,11 @@ def a_server_converts_the_directory_of_a_single_etcd_once(story):
     expect("later" in ask(connect(server), 'ann:a@KV/Range key:"a"'))
     server.kill()
     expect(files_of(member) == before)
-    os.utime(member / "snap/db", (0, 0))  # etcd ran again, or another backup was moved there
+    os.utime(member / "snap/db", (0, 0))  # as after `cp -r`
+    expect("later" in ask(connect(server), 'ann:a@KV/Range key:"a"'))
+    server.kill()
+    shutil.rmtree(member)
+    (unpack("etcd-3.7-cluster", story.directory / "other") / "ahead/member").rename(member)
     expect(server.launch().exit_status() == 2 and "other data of etcd" in server.log())
 
 
@@ -134,8 +138,8 @@ def a_node_that_2_1_created_in_the_directory_of_etcd_keeps_serving(story):
     os.utime(database, (0, 0))
     expect(server.start().get("key").value == b"newer" and "is ignored" in server.log())
     server.kill()
-    database.touch()  # as if etcdutl had just restored it
-    expect(server.launch().exit_status() == 2 and "other data of etcd" in server.log())
+    database.touch()  # as after `cp -r`
+    expect(server.start().get("key").value == b"newer")
 
 
 if __name__ == "__main__":

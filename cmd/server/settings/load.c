@@ -16,7 +16,6 @@
 #include "os/cores.h"
 #include "os/log_stderr.h"
 #include "os/memory.h"
-#include "os/process.h"
 #include "rpc/server/server.h"
 
 #include <stdio.h>
@@ -258,8 +257,6 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
         warn_of_odd_directory(ret_settings->data_dir);
         settings__warn_of_exposed_keys(ret_settings, stderr);
     }
-    if (process_is_started_again()) /* a variable or a file may still ask for it */
-        ret_settings->is_forcing_new_cluster = false;
     switch (request) {
     case SETTINGS_RUN: return true;
     case SETTINGS_CHECK:

@@ -119,7 +119,7 @@ enum status store__staging_commit(struct store_directory *directory, bool is_rep
     if (status == STATUS_OK)
         status = move_up(directory, STORE_STAGED_LOG);
     if (status == STATUS_OK)
-        store_keep_etcd_out(directory);
+        store_occupy_member(directory);
     if (status == STATUS_OK && remove_folder(directory, COMPLETE) == STATUS_OK)
         (void)remove_folder(directory, STORE_RESTORE_FOLDER); /* beside a log it has no effect */
     return status;

@@ -133,7 +133,7 @@ def a_cluster_goes_back_before_its_first_write_and_comes_again(story):
         member.wait_for_log("ready to serve client requests", 60)
     kill_all(members)
     for member in members:
-        member.go_back()
+        member.go_back(is_committed=True)
     acknowledged |= put(members[0], "between")
     for member in members:
         member.wait_for_writes()
@@ -152,12 +152,12 @@ def writes_to_phalanx_are_never_dropped_for_those_of_etcd(story):
     switch_all(members)
     expect_members(members)
     acknowledged = put(a, "phalanx")
-    a.go_back().wait_for_log("starting an etcd server|starting etcd server|restarting member", 60)
+    a.go_back(is_committed=True).wait_for_log("starting an etcd server|starting etcd server|restarting member", 60)
     time.sleep(1)  # etcd has no quorum, so its log stays the same
     expect_keys(a.switch(), acknowledged)
     kill_all(members)
-    a.go_back()
-    put(b.go_back(), "etcd")
+    a.go_back(is_committed=True)
+    put(b.go_back(is_committed=True), "etcd")
     for member in (a, b):
         expect(member.switch().exit_status(60) == 2 and "other data of etcd" in member.log(), member.log())
 

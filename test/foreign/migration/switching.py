@@ -28,10 +28,11 @@ class Member(etcd_member.Member):
         self.program = PHALANX
         return self.run(under, **flags)
 
-    def go_back(self):
-        """The manual's step."""
+    def go_back(self, is_committed=False):
+        """Before the commit point, only the program changes."""
         self.kill()
-        (self.data_dir / "proxy").unlink()
+        if is_committed:
+            (self.data_dir / "proxy").unlink()
         self.program = ETCD
         return self.run()
 

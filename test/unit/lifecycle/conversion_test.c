@@ -22,7 +22,7 @@ static struct lifecycle_value converted(const char *letters, raft_index commit, 
 
 static void start_converted(struct lifecycle_value note) {
     given_restored(note);
-    node.config.etcd_member_id = SELF;
+    node.directory.record.etcd.id = SELF;
     start();
 }
 
@@ -98,7 +98,7 @@ static void writes_wait_until_a_majority_of_etcd_votes(void **unused) {
     (void)unused;
     given_member("nll");
     node.notes[LIFECYCLE_NOTE_RELATED] = converted("vvv", 10, 10);
-    node.config.etcd_member_id = SELF;
+    node.directory.record.etcd.id = SELF;
     start();
     assert_int_equal(lifecycle_writes(node.l, node.now_ms), NODE_WRITES_HELD);
     apply(members_of("nnl", 21), members_of("nnl", 21));

@@ -30,7 +30,7 @@ struct node {
     uint64_t cluster_id;
     raft_index first_index, last_index, applied_index;
     struct raft_configuration members;
-    bool is_given_up;
+    struct node_directory directory;
     struct lifecycle_value notes[LIFECYCLE_NOTE_COUNT];
     const char *problem; /* of the archive */
     struct node_archived archive[3];
@@ -111,12 +111,14 @@ static inline void visit(const struct node_visit *asked) {
 static inline void perform(const struct lifecycle_action *action) {
     node.done |= 1U << action->kind;
     switch ((int)action->kind) {
-    case LIFECYCLE_ACTION_OPEN_LOG: open_log(action->creates_cluster); break;
+    case LIFECYCLE_ACTION_OPEN_LOG: open_log(action->open.creates_cluster); break;
     case LIFECYCLE_ACTION_OPEN_STATE:
         tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_STATE_OPENED,
                                       .state = {node.state, node.applied_index, false}});
         break;
     case LIFECYCLE_ACTION_READ_NOTES: read_notes(); break;
+    case LIFECYCLE_ACTION_WRITE_RECORD: node.directory.record = action->record.value; break;
+    case LIFECYCLE_ACTION_SET_ASIDE:
     case LIFECYCLE_ACTION_GIVE_UP: empty_directory(); break;
     case LIFECYCLE_ACTION_REPLAY_STATE:
         node.state = STATUS_OK;
@@ -165,7 +167,7 @@ static inline void start(void) {
     node.l = lifecycle_new(&node.config);
     assert_non_null(node.l);
     step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_DIRECTORY_OPENED,
-                                  .is_given_up = node.is_given_up});
+                                  .directory = {&node.directory, &node.config}});
     if (status()->phase != LIFECYCLE_STOPPING)
         step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_STARTED});
 }

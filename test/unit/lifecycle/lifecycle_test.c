@@ -69,7 +69,7 @@ static void check_valid_log(size_t state, unsigned flags, bool has_others) {
         assert_true(has_done(action));
         assert_int_equal(status()->phase,
                          action == LIFECYCLE_ACTION_DISCARD_STATE ? LIFECYCLE_REBUILDING : running);
-        assert_int_equal(has_done(LIFECYCLE_ACTION_REGAIN), (flags & IS_GIVEN_UP) != 0);
+        assert_int_equal(node.directory.record.founding, NODE_FOUNDS_ANY);
     }
 }
 
@@ -90,12 +90,12 @@ static void check_start(size_t configuration, enum status log, size_t state, uns
     node.state = states[state].status;
     node.first_index = states[state].first_index;
     node.applied_index = states[state].applied_index;
-    node.is_given_up = flags & IS_GIVEN_UP;
+    node.directory.record.founding = flags & IS_GIVEN_UP ? NODE_FOUNDS_NONE : NODE_FOUNDS_ANY;
     node.self = flags & HAS_NO_IDENTITY ? 0 : SELF;
     node.config.is_alone = flags & IS_ALONE;
     node.config.joins_existing = flags & JOINS_EXISTING;
-    node.config.resets_bootstrap = flags & RESETS;
-    node.config.forces_new_cluster = flags & FORCES;
+    node.config.flags = flags & RESETS ? NODE_FLAG_RESET_BOOTSTRAP : 0;
+    node.config.flags |= flags & FORCES ? NODE_FLAG_FORCE_NEW_CLUSTER : 0;
     if (flags & WAS_RESTORED)
         node.notes[LIFECYCLE_NOTE_RESTORED] = restored(1, 0, 0);
     if (flags & WAS_REMOVED)
@@ -104,7 +104,7 @@ static void check_start(size_t configuration, enum status log, size_t state, uns
     bool is_spare = !(flags & IS_ALONE) &&
                     (flags & HAS_NO_IDENTITY ? configurations[configuration].tolerates_any
                                              : configurations[configuration].others_are_quorum);
-    bool gives_up = log == STATUS_CORRUPT ? is_spare : log == STATUS_BUSY && node.is_given_up;
+    bool gives_up = log == STATUS_CORRUPT ? is_spare : log == STATUS_BUSY && (flags & IS_GIVEN_UP);
     start();
     assert_int_equal(has_done(LIFECYCLE_ACTION_GIVE_UP), gives_up);
     assert_false(lifecycle_is_new(node.l));
@@ -178,7 +178,7 @@ static void a_node_that_gave_up_its_data_is_no_witness(void **unused) {
     (void)unused;
     for (int is_given_up = 0; is_given_up < 2; is_given_up++) {
         given_blank();
-        node.is_given_up = is_given_up;
+        node.directory.record.founding = is_given_up ? NODE_FOUNDS_NONE : NODE_FOUNDS_ANY;
         start();
         const struct lifecycle_profile profile = {
             .standing = bytes_of(node.standing.data, node.standing.len)};
@@ -204,7 +204,7 @@ static void a_restored_node_serves_if_it_expects_nobody_or_is_forced(void **unus
     (void)unused;
     for (int is_forced = 0; is_forced < 2; is_forced++) {
         given_restored(restored(1, 1, 10));
-        node.config.forces_new_cluster = is_forced;
+        node.config.flags = is_forced ? NODE_FLAG_FORCE_NEW_CLUSTER : 0;
         node.config.expect = is_forced ? 3 : 1;
         start();
         assert_int_equal(status()->phase, LIFECYCLE_SERVING);

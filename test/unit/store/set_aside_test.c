@@ -171,56 +171,30 @@ static void what_is_in_the_way_is_not_overwritten(void **state) {
 
 /* ---- Given up -------------------------------------------------------------------------------- */
 
-static void give_up(const struct temporary *t, bool *ret_is_marked) {
+static void give_up(const struct temporary *t, bool removes_older) {
     struct store_directory *directory;
     assert_int_equal(store_directory_open(temporary_path(t, "data"), &directory), STATUS_OK);
-    assert_int_equal(store_directory_give_up(directory, aside), STATUS_OK);
-    *ret_is_marked = store_directory_is_given_up(directory);
-    store_directory_close(directory);
-}
-
-static void regain(const struct temporary *t) {
-    struct store_directory *directory;
-    assert_int_equal(store_directory_open(temporary_path(t, "data"), &directory), STATUS_OK);
-    assert_int_equal(store_directory_regain(directory), STATUS_OK);
+    assert_int_equal(store_directory_give_up(directory, removes_older, aside), STATUS_OK);
     store_directory_close(directory);
 }
 
 static void what_was_given_up_stays_until_the_node_is_in_sync(void **state) {
-    bool is_marked;
     (void)given_a_node(*state);
     for (int i = 0; i < 3; i++) {
-        give_up(*state, &is_marked);
+        give_up(*state, false);
         assert_int_equal(try_start(*state), STATUS_OK);
     }
     assert_true(has(*state, "data/aside-1/log/data.mdb"));
     assert_true(has(*state, "data/aside-2/log/data.mdb"));
 }
 
-static void a_given_up_directory_is_marked_until_it_is_regained(void **state) {
-    struct store_directory *directory;
-    bool is_marked;
-    raft_id former = given_a_node(*state);
-    give_up(*state, &is_marked);
-    assert_true(is_marked);
-    expect_blank(*state, former);
-    assert_int_equal(store_directory_open(temporary_path(*state, "data"), &directory), STATUS_OK);
-    assert_true(store_directory_is_given_up(directory));
-    assert_int_equal(store_directory_regain(directory), STATUS_OK);
-    assert_false(store_directory_is_given_up(directory));
-    assert_int_equal(store_directory_regain(directory), STATUS_OK);
-    store_directory_close(directory);
-}
-
 static void
 of_what_was_given_up_the_newest_is_kept_and_all_that_an_operator_set_aside(void **state) {
-    bool is_marked;
     (void)given_a_node(*state);
     assert_int_equal(set_aside(*state), STATUS_OK);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(try_start(*state), STATUS_OK);
-        regain(*state);
-        give_up(*state, &is_marked);
+        give_up(*state, true);
     }
     assert_true(has(*state, "data/aside-1/log"));
     assert_false(has(*state, "data/aside-2"));
@@ -238,7 +212,6 @@ int main(void) {
         TEST(takes_what_is_damaged_too),
         cmocka_unit_test(a_crash_after_any_step_is_refused_and_completed),
         TEST(what_is_in_the_way_is_not_overwritten),
-        TEST(a_given_up_directory_is_marked_until_it_is_regained),
         TEST(of_what_was_given_up_the_newest_is_kept_and_all_that_an_operator_set_aside),
         TEST(what_was_given_up_stays_until_the_node_is_in_sync),
     };

@@ -1,0 +1,65 @@
+/* The rules of the start-up record that the simulated operator does not reach. */
+#include "lifecycle/fixture.h"
+
+static void given_single_member_of_etcd(void) {
+    given_member("n");
+    node.members.members[0].name[0] = 'a';
+    node.config.is_etcd = node.directory.has_stores = true;
+}
+
+static void a_deleted_member_folder_counts_only_with_new_names(void **unused) {
+    (void)unused;
+    for (size_t names_before = 1; names_before <= 3; names_before += 2)
+        for (int is_deleted = 0; is_deleted < 2; is_deleted++) {
+            given_single_member_of_etcd();
+            node.config.name_count = names_before;
+            start();
+            node.config.name_count = 3;
+            node.directory.member = is_deleted ? NODE_MEMBER_ABSENT : NODE_MEMBER_GUARD;
+            start();
+            assert_int_equal(has_done(LIFECYCLE_ACTION_EXIT), is_deleted && names_before == 1);
+        }
+}
+
+static void an_old_deletion_does_not_bring_a_removed_member_back(void **unused) {
+    (void)unused;
+    given_single_member_of_etcd();
+    node.config.joins_existing = true;
+    start();
+    node.directory.member = NODE_MEMBER_ABSENT;
+    start();
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND, .tend.has_leader = true});
+    apply(members_of("", 21), members_of("", 21));
+    assert_int_equal(node.exit_status, SERVER_EXIT_REMOVED);
+}
+
+static void etcd_can_start_again_until_the_first_promise(void **unused) {
+    (void)unused;
+    given_restored(restored(1, 0, 0));
+    node.directory.record.is_converting = true;
+    start();
+    elapse(LONG_MS);
+    assert_false(has_done(LIFECYCLE_ACTION_KEEP_ETCD_OUT));
+    meet(2, 0, restored(1, 0, 0));
+    elapse(LONG_MS);
+    assert_true(has_done(LIFECYCLE_ACTION_KEEP_ETCD_OUT));
+    assert_false(node.directory.record.is_converting);
+}
+
+static void an_ordinary_start_needs_no_disk_space_for_the_record(void **unused) {
+    (void)unused;
+    given_single_member_of_etcd();
+    start();
+    start();
+    assert_false(has_done(LIFECYCLE_ACTION_WRITE_RECORD));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_deleted_member_folder_counts_only_with_new_names),
+        TEST(an_old_deletion_does_not_bring_a_removed_member_back),
+        TEST(etcd_can_start_again_until_the_first_promise),
+        TEST(an_ordinary_start_needs_no_disk_space_for_the_record),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
