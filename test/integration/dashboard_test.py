@@ -516,9 +516,34 @@ def the_data_tab_opens_with_the_keys_that_a_user_may_read(story):
     browser.open(process.stdout.readline().strip())
     follow(browser, ".tabs", "Data")
     wait_for_rows(browser, ["p/1", "p/2"])
-    expect(browser.evaluate("document.querySelector('#location ~ section:not([hidden])').id") == "keys")
+    browser.wait("[...document.querySelectorAll('#location ~ section:not([hidden])')].map((panel) => panel.id).join()"
+                 " === 'folders,largest,locks,keys'", "folders and locks above the keys")
     follow(browser, "#readable", "single")
     wait_for_count(browser, "#versions li", 1)
+    expect_quiet(browser)
+
+
+@test
+def the_data_tab_shows_plain_revisions_and_utc_and_keeps_the_focus(story):
+    source, server = story.server().start(), story.server(DEBUG_KEYS="on")
+    saved = story.directory / "saved"
+    for words in (("save", saved, "-addr", source.address),
+                  ("restore", saved, "-data-dir", server.data_dir, "-bump-revision", 10**11, "-mark-compacted")):
+        done = story.cli("snapshot", *words)
+        expect(done.status == 0, done)
+    revision = str(server.start().put("key", "value").revision)
+    browser = Browser(story)
+    browser.set_time_zone("Asia/Singapore")
+    browser.open(f"http://127.0.0.1:{server.debug_port}/")
+    wait_for_text(browser, "#store-revision", revision)
+    follow(browser, ".tabs", "Data")
+    wait_for_text(browser, "#keys-table td[data-name=revision]", revision)
+    browser.wait("(({ innerText, dateTime }) => dateTime && innerText.endsWith(`${dateTime.slice(11, 19)} UTC`))"
+                 "(document.getElementById('data-as-of'))", "the time in UTC")
+    expect_to_fit(browser)
+    follow(browser, "#keys", "key")
+    wait_for_text(browser, "#versions b", f"revision {revision}")
+    expect(browser.evaluate("document.activeElement.id") == "crumbs")
     expect_quiet(browser)
 
 

@@ -128,6 +128,7 @@ function createChart(chart, go) {
       width: Math.max(canvas.clientWidth, 100),
       height: HEIGHT,
       padding: [10, null, 0, 0],
+      tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1000), 'Etc/UTC'),
       legend: { show: false },
       cursor: { y: false, drag: { x: false, y: false }, sync: { key: 'charts' } },
       scales: {

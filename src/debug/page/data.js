@@ -3,7 +3,7 @@
 
 import { byId, element, setAttributes, setText } from './dom.js';
 import { createFolders } from './folders.js';
-import { clock, count, iso } from './format.js';
+import { clock, iso } from './format.js';
 import { createKeys } from './keys.js';
 import { createLeases, createLocks } from './locks.js';
 import { folderEnds, folderLink, hexOfName, keyLink, nameOfHex, readPlace } from './names.js';
@@ -101,8 +101,9 @@ export function createData(leftTab) {
       }
       showNote(panel, panel.show(result.body, place), true);
       if (!result.body.revision) continue;
-      setText(byId('data-as-of'), `revision ${count(result.body.revision)}, loaded at ${clock(Date.now())}`);
-      byId('data-as-of').dateTime = iso(Date.now());
+      const nowMs = Date.now();
+      setText(byId('data-as-of'), `revision ${result.body.revision}, loaded at ${clock(nowMs)}`);
+      byId('data-as-of').dateTime = iso(nowMs);
     }
     isIdle = !hasFailed;
   }
@@ -125,6 +126,8 @@ export function createData(leftTab) {
     showTab(place !== null);
     if (place) {
       showCrumbs(place);
+      // The link that was followed is gone or hidden now, and the keyboard's focus with it.
+      if (wasOpen && !byId('keys-form').contains(document.activeElement)) byId('crumbs').focus();
       window.scrollTo(0, 0);
       update();
     } else if (wasOpen) {

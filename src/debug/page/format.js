@@ -12,6 +12,11 @@ export function count(value) {
   return isKnown(value) ? grouped.format(value) : UNKNOWN;
 }
 
+// Without separators, as the CLI's -rev takes it.
+export function revisionText(value) {
+  return isKnown(value) ? String(value) : UNKNOWN;
+}
+
 // Three digits are enough to compare by, and few enough to read in passing.
 function threeDigits(value) {
   const size = Math.abs(value);
@@ -66,18 +71,18 @@ export function ago(ms) {
   return ms < 100000 ? `${(ms / 1000).toFixed(1)} s` : duration(ms);
 }
 
+// All times are in UTC, as in the logs and the CLI, so that readers in different regions see the same.
 const clockFormat = new Intl.DateTimeFormat('en-GB', {
-  hour: '2-digit', minute: '2-digit', second: '2-digit', hourCycle: 'h23',
+  hour: '2-digit', minute: '2-digit', second: '2-digit', hourCycle: 'h23', timeZone: 'UTC',
 });
-const dayFormat = new Intl.DateTimeFormat('en-GB', { day: '2-digit', month: 'short' });
+const dayFormat = new Intl.DateTimeFormat('en-GB', { day: '2-digit', month: 'short', timeZone: 'UTC' });
 
-// The reader's own time of day.
 export function clock(atMs) {
-  return isKnown(atMs) ? clockFormat.format(atMs) : UNKNOWN;
+  return isKnown(atMs) ? `${clockFormat.format(atMs)} UTC` : UNKNOWN;
 }
 
 export function dayAndClock(atMs) {
-  return `${dayFormat.format(atMs)} ${clockFormat.format(atMs)}`;
+  return `${dayFormat.format(atMs)} ${clock(atMs)}`;
 }
 
 // On an axis, whose marks are `stepMs` apart.

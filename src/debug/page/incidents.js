@@ -3,12 +3,12 @@
 
 import { byId, element, keep, setAttributes, setText } from './dom.js';
 import { incidentsOf } from './findings.js';
-import { clock, dayAndClock, duration, plural } from './format.js';
+import { DAY_MS, clock, dayAndClock, duration, plural } from './format.js';
 import { searchOf } from './view.js';
 
 const SHOWN_MAX = 4;
 
-const isSameDay = (a, b) => new Date(a).toDateString() === new Date(b).toDateString();
+const isSameDay = (a, b) => Math.floor(a / DAY_MS) === Math.floor(b / DAY_MS);
 
 function timeOf({ from_ms: fromMs, until_ms: untilMs }, nowMs) {
   const from = isSameDay(fromMs, nowMs) ? clock(fromMs) : dayAndClock(fromMs);

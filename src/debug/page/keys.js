@@ -1,7 +1,7 @@
 // The keys of a prefix in order, a page at a time.
 
 import { byId } from './dom.js';
-import { bytes, count, plural } from './format.js';
+import { bytes, count, plural, revisionText } from './format.js';
 import { keyCell, percentEncoded, visible } from './names.js';
 import { createTable } from './table.js';
 
@@ -16,7 +16,7 @@ const columns = [
   { name: 'key', head: 'key', cell: (item) => keyCell(item) },
   { name: 'value', head: 'value', cell: value },
   { name: 'size', head: 'size', isNumber: true, cell: (item) => bytes(item.value_bytes) },
-  { name: 'revision', head: 'revision', isNumber: true, cell: (item) => count(item.mod_revision) },
+  { name: 'revision', head: 'revision', isNumber: true, cell: (item) => revisionText(item.mod_revision) },
   { name: 'version', head: 'version', isNumber: true, cell: (item) => count(item.version) },
 ];
 

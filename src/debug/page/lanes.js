@@ -93,12 +93,11 @@ function updateEvents(picture, { events, fromMs, untilMs, place }) {
   });
 }
 
-// Whole minutes, hours or days of the reader's clock.
+// Whole minutes, hours or days.
 function ticksOf({ fromMs, untilMs }, width) {
   const wanted = ((untilMs - fromMs) * TICK_PIXELS) / Math.max(width, 2 * TICK_PIXELS);
   const stepMs = STEPS_MS.find((step) => step >= wanted) ?? STEPS_MS.at(-1);
-  const shiftMs = new Date(untilMs).getTimezoneOffset() * MINUTE_MS;
-  const first = Math.ceil((fromMs - shiftMs) / stepMs) * stepMs + shiftMs;
+  const first = Math.ceil(fromMs / stepMs) * stepMs;
   const times = [];
   for (let atMs = first; atMs <= untilMs; atMs += stepMs) times.push({ atMs, stepMs });
   return times.filter(({ atMs }) => Math.min(atMs - fromMs, untilMs - atMs) > stepMs / 3); // or texts are cut

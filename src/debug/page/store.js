@@ -2,7 +2,7 @@
 // that sent the page.
 
 import { byId, setAttributes, setText } from './dom.js';
-import { bytes, count, percent, plural } from './format.js';
+import { bytes, count, percent, plural, revisionText } from './format.js';
 
 // Changes that are not flushed yet are about to count against the quota.
 const usedBytes = (store) => store.state_used_bytes + store.unflushed_bytes;
@@ -10,8 +10,8 @@ const usedBytes = (store) => store.state_used_bytes + store.unflushed_bytes;
 const TEXTS = {
   size: ({ store }) => bytes(usedBytes(store)),
   'size-note': ({ store }) => `${bytes(store.key_value_bytes)} live; the rest is history and overhead`,
-  revision: ({ store }) => count(store.revision),
-  'revision-note': ({ store }) => (store.compact_revision ? `compacted up to ${count(store.compact_revision - 1)}` : 'not compacted yet'),
+  revision: ({ store }) => revisionText(store.revision),
+  'revision-note': ({ store }) => (store.compact_revision ? `compacted up to ${revisionText(store.compact_revision - 1)}` : 'not compacted yet'),
   versions: ({ store }) => count(store.versions),
   'versions-note': ({ store }) => `of ${plural(store.keys, 'key')}, deletions included`,
   leases: ({ store }) => count(store.leases),

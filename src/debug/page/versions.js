@@ -2,7 +2,7 @@
 
 import { diffOf } from './diff.js';
 import { byId, element, keep, setAttributes } from './dom.js';
-import { bytes, count, iso } from './format.js';
+import { bytes, iso } from './format.js';
 import { clientOf } from './locks.js';
 import { keyLink, nameOfHex, percentEncoded, visible } from './names.js';
 
@@ -47,7 +47,7 @@ function createVersion({ version, older, hex }) {
   const head = element(
     'p',
     {},
-    element('b', {}, `revision ${count(version.revision)}`),
+    element('b', {}, `revision ${version.revision}`),
     element('span', { 'data-tone': version.deleted ? 'warn' : null }, actionOf(version)),
     element('time', {}, iso(version.at_ms) || 'time unknown'),
     element('span', {}, clientOf(version)),

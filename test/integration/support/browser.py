@@ -169,6 +169,9 @@ class Browser:
         """What the reader has told the system, such as prefers-reduced-motion."""
         self._call("Emulation.setEmulatedMedia", {"features": [{"name": feature, "value": value}]})
 
+    def set_time_zone(self, name):
+        self._call("Emulation.setTimezoneOverride", {"timezoneId": name})
+
     def block(self, *patterns):
         """From now on, requests for these lose their connection, and nothing is taken from the cache;
         with none, all get through."""
