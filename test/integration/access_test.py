@@ -173,6 +173,7 @@ def logs_who_changed_access_and_who_failed_to_log_in(story):
     expect_audit(node, action="Get", result="refused")
 
     sh.ok("member", "remove", other.name, *root)
+    expect(other.exit_status() == 10, other.log())
     expect_audit(node, action="RemoveMember", result="ok", by="root", member=other.name)
     sh.ok("auth", "disable", *root)
     expect_audit(node, action="AuthDisable", result="ok", by="root")
