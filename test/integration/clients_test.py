@@ -47,15 +47,13 @@ def grpcurl(story):
     return subprocess.check_output(install, text=True).strip() + "/grpcurl"
 
 
-def from_npm(story, *packages):
-    """The folder that holds their node_modules, for NODE_PATH."""
+def from_npm(story):
+    """The folder that holds the clients for Node.js, for NODE_PATH."""
     require("node")
-    npm = require("npm")
-    folder = story.directory / "npm"
-    folder.mkdir()
-    fetched(story, packages[0], [npm, "install", "--no-audit", "--no-fund", "--ignore-scripts",
-                                 "--prefix", str(folder), *packages], cwd=folder)
-    return str(folder / "node_modules")
+    require("npm")
+    install = [ROOT / "test/foreign/tools.sh", "npm"]
+    fetched(story, "the clients for Node.js", install)
+    return subprocess.check_output(install, text=True).strip()
 
 
 def pages_work(story, programs, pages=("clients",), **environment):
@@ -168,7 +166,7 @@ const call = (method, request) => new Promise((resolve, reject) => {
 
 @test
 def grpc_js_works_by_the_proto_files(story):
-    modules = from_npm(story, "@grpc/grpc-js", "@grpc/proto-loader")
+    modules = from_npm(story)
     server = story.server().start()
     script = story.directory / "client.js"
     script.write_text(NODE_SCRIPT)
@@ -183,7 +181,7 @@ def grpc_js_works_by_the_proto_files(story):
 
 @test
 def etcd3_for_node_works_while_nodes_die(story):
-    modules = from_npm(story, "etcd3@1.1.2")
+    modules = from_npm(story)
     Session(story, {"etcd3": require("node")}, {"NODE_PATH": modules}).run(ROOT / "docs/coordination.md")
     cluster = story.cluster(3, **STEADY).start()
     client = subprocess.Popen(
