@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """Runs each language's linter, and mypy on Python outside test/.
 
-    scripts/lint.py           every file added after release 2.1.0
+    scripts/lint.py           every file added after release 2.1.0, and the format of all C files
     scripts/lint.py FILE...   these files
+    scripts/lint.py --format  formats all C files
 
 The files of 2.1.0 are listed in scripts/lint/exempt.txt; when you move one, change its line there.
 clang-tidy needs the generated headers in build/. It skips a C file that has passed, until that file,
@@ -26,9 +27,6 @@ TOOLS = ROOT / "build/lint"
 PASSED = TOOLS / "passed"
 EXEMPT = CONFIG / "exempt.txt"
 FOLDERS = [".ci", "cmake", "cmd", "deploy", "docs", "proto", "scripts", "src", "test", "third_party"]
-PYTHON_TOOLS = ["ruff==0.17.8", "mypy==2.5.0"]
-NODE_TOOLS = ["eslint@9.39.1", "@eslint/js@9.39.1", "globals@16.5.0"]
-PROTO_TOOLS = ["@bufbuild/buf@1.75.0"]
 
 Command = list[str | Path]
 
@@ -61,16 +59,41 @@ def language_of(file: str) -> str:
     return {".h": ".c", ".mjs": ".js"}.get(suffix, suffix)
 
 
-def install_once(folder: Path, packages: list[str], steps: list[Command]) -> None:
-    """Runs `steps` unless `folder` already holds exactly these packages."""
-    stamp = folder / "installed"
-    if stamp.exists() and stamp.read_text().split() == packages:
+def install_once(folder: Path, pins: Path, steps: list[Command]) -> None:
+    """Runs `steps` unless `folder` already holds exactly the packages that the file `pins` lists."""
+    stamp = folder / pins.with_suffix(".installed").name
+    if stamp.exists() and stamp.read_text() == pins.read_text():
         return
-    print("lint: installing", *packages, flush=True)
+    print("lint: installing the packages of", pins.relative_to(ROOT), flush=True)
     folder.mkdir(parents=True, exist_ok=True)
     for step in steps:
         output_of(*step)
-    stamp.write_text("\n".join(packages))
+    stamp.write_text(pins.read_text())
+
+
+def python_tools() -> Path:
+    venv, pins = TOOLS / "python", CONFIG / "requirements.txt"
+    install_once(venv, pins, [
+        [sys.executable, "-m", "venv", venv],
+        [venv / "bin/pip", "install", "--quiet", "--requirement", pins],
+    ])
+    return venv
+
+
+def node_tools() -> Path:
+    prefix, pins = (TOOLS / "node").resolve(), CONFIG / "package-lock.json"
+    if not shutil.which("npm"):
+        output_of("scripts/setup.sh", "node")
+    install_once(prefix, pins, [
+        ["cp", CONFIG / "package.json", pins, prefix],
+        ["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", prefix],
+    ])
+    return prefix
+
+
+def format_command() -> Command:
+    """clang-format is pinned, because another version formats the same style differently."""
+    return ["env", f"PATH={python_tools()}/bin:{os.environ['PATH']}", ROOT / "test/format_test.sh"]
 
 
 def shared_c_inputs() -> bytes:
@@ -94,11 +117,7 @@ def c_commands(files: list[str]) -> list[Command]:
 
 
 def python_commands(files: list[str]) -> list[Command]:
-    venv = TOOLS / "python"
-    install_once(venv, PYTHON_TOOLS, [
-        [sys.executable, "-m", "venv", venv],
-        [venv / "bin/pip", "install", "--quiet", *PYTHON_TOOLS],
-    ])
+    venv = python_tools()
     commands: list[Command] = [
         [venv / "bin/ruff", "check", "--no-cache", "--config", CONFIG / "ruff.toml", *files],
     ]
@@ -117,22 +136,13 @@ def go_commands(files: list[str]) -> list[Command]:
     return [[go, "-C", package, "vet", "."] for package in {Path(file).parent for file in files}]
 
 
-def install_from_npm(prefix: Path, packages: list[str]) -> Path:
-    if not shutil.which("npm"):
-        output_of("scripts/setup.sh", "node")
-    install_once(prefix, packages, [
-        ["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", prefix, *packages],
-    ])
-    return prefix
-
-
 def proto_commands(_files: list[str]) -> list[Command]:
     """Some rules span files, so buf checks the whole folder."""
-    return [[install_from_npm(TOOLS / "buf", PROTO_TOOLS) / "node_modules/.bin/buf", "lint", "proto"]]
+    return [[node_tools() / "node_modules/.bin/buf", "lint", "proto"]]
 
 
 def javascript_commands(files: list[str]) -> list[Command]:
-    prefix = install_from_npm(TOOLS / "node", NODE_TOOLS)
+    prefix = node_tools()
     # Node resolves the imports of the configuration from the folder that it is in.
     config = shutil.copy(CONFIG / "eslint.config.mjs", prefix)
     return [[prefix / "node_modules/.bin/eslint", "--max-warnings=0", "--config", config, *files]]
@@ -156,10 +166,12 @@ def passes(command: Command) -> bool:
 
 
 def main() -> int:
+    if sys.argv[1:] == ["--format"]:
+        return 0 if passes([*format_command(), "--write"]) else 1
     named = [os.path.relpath(file, ROOT) for file in sys.argv[1:]]
     os.chdir(ROOT)
     files = named or new_files()
-    commands: list[Command] = []
+    commands: list[Command] = [] if named else [format_command()]
     count = 0
     for language, commands_for in LINTERS.items():
         if matching := [file for file in files if language_of(file) == language]:

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Run the tests of the release build and the linters, and say at the end what was
+# Run the tests of the release build, and say at the end what was
 # skipped and why. Arguments go to ctest: scripts/test.sh -R '^unit/'.
 set -euo pipefail
 

@@ -72,17 +72,9 @@ foreach(simulator phalanx bootstrap gossip)
   set_tests_properties(check/${simulator}-sim PROPERTIES LABELS check TIMEOUT 900)
 endforeach()
 
-foreach(name layering_test format_test)
-  add_test(NAME style/${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh
-    WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-  set_tests_properties(style/${name} PROPERTIES LABELS style TIMEOUT 900 SKIP_RETURN_CODE 77)
-endforeach()
-
-# The linters read the generated headers in build/, so the other presets leave them out.
-if(CMAKE_BINARY_DIR STREQUAL ${CMAKE_SOURCE_DIR}/build)
-  add_test(NAME style/lint COMMAND nice ${CMAKE_SOURCE_DIR}/scripts/lint.py)
-  set_tests_properties(style/lint PROPERTIES LABELS lint TIMEOUT 3600)
-endif()
+add_test(NAME style/layering_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/layering_test.sh
+  WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+set_tests_properties(style/layering_test PROPERTIES LABELS style TIMEOUT 900)
 
 add_executable(engine-example ${CMAKE_SOURCE_DIR}/docs/examples/engine.c)
 target_link_libraries(engine-example PRIVATE phalanx_flags phalanx_raft)

@@ -14,9 +14,8 @@ for candidate in clang-format-14 clang-format; do
     fi
 done
 if [ -z "$formatter" ]; then
-    echo "skipped: no clang-format 14 here (scripts/setup.sh test installs it)"
-    [ "${CI:-}" != true ] || exit 1
-    exit 77
+    echo "format: there is no clang-format 14; make lint and make format install it" >&2
+    exit 1
 fi
 
 mapfile -d '' files < <(find src cmd test proto -name '*.[ch]' -print0)

@@ -15,10 +15,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        goal: [test, dist-test] # on the distribution build, and on the release build
+        goal: [lint test, dist-test] # on the distribution build, and on the release build
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
       # The tests mount file systems and create network namespaces.
-      - run: make in-container GOALS=${{ matrix.goal }} DOCKER_OPTIONS=--privileged
+      - run: make in-container GOALS='${{ matrix.goal }}' DOCKER_OPTIONS=--privileged

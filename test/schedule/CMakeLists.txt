@@ -10,7 +10,7 @@ set(waiting backup_upkeep cluster_disk copies lineage lost_cluster member_lifecy
   mesh_view ok_to_stop partition readiness rebuild restore_cluster stream_permissions tokens)
 
 # The long tests, longest first, so that none of them runs alone at the end.
-set(long lint crash mesh planted sim discovery backup backup_upkeep membership dashboard
+set(long crash mesh planted sim discovery backup backup_upkeep membership dashboard
   restore_cluster lost_cluster stress cli_cluster cli lineage credentials_table stream_permissions
   ok_to_stop rebuild undo damage rude_client clients hostile soak docs)
 list(REVERSE long)
@@ -19,9 +19,7 @@ function(schedule test)
   string(REGEX REPLACE "^(integration|style|sim)/|_test$|/api$|/each_bug.*" "" name ${test})
   list(FIND long ${name} rank)
   math(EXPR cost "${rank} + 2")
-  if(name STREQUAL lint)
-    set(slots computing:2)
-  elseif(test MATCHES "${computing}")
+  if(test MATCHES "${computing}")
     set(slots computing:1)
   elseif(name IN_LIST waiting)
     set(slots waiting:1)
