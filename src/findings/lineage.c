@@ -78,6 +78,8 @@ void findings__voters_missing(struct findings_look *look) {
                        status->voter_count, status->lineage.voters_expected, name, name);
     else
         findings__find(look, NULL, 0,
-                       "the restored cluster {has|had} %" PRIu32 " of %zu voters: start the others",
-                       status->voter_count, status->lineage.voters_expected);
+                       "the restored cluster {has|had} %" PRIu32
+                       " of %zu voters%s: start or convert the others",
+                       status->voter_count, status->lineage.voters_expected,
+                       status->voter_count < 3 ? ", too few to tolerate a failure" : "");
 }
