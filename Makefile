@@ -145,6 +145,7 @@ sim: build ## simulate 10,000 seeded clusters with crashes, partitions and disk 
 	build/bin/bootstrap-sim --seeds $(SEEDS)
 	build/bin/bootstrap-sim --story --seeds $(SEEDS)
 	build/bin/bootstrap-sim --etcd --seeds $(SEEDS)
+	build/bin/bootstrap-sim --runbooks --seeds $(SEEDS)
 	build/bin/admission-sim 1 2000
 	build/bin/members-sim --seeds $(SEEDS)
 	build/bin/members-sim --links --seeds $(SEEDS)
