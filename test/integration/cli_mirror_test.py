@@ -87,7 +87,7 @@ def catches_up_after_kills_a_compaction_and_a_restore(story):
 
     def start():
         return Background(story, address, "mirror", "c/", out, "-timeout", "1s", "-exec",
-                          f"seen=$(cat {out}/*) && kill -0 $PPID && echo $seen >>seen")
+                          f"seen=$(grep -h . {out}/*) && kill -0 $PPID && echo $seen >>seen")
 
     def change(number):
         return write(sh, f"put c/a {number}", f"put c/only-{number} {number}", f"delete c/only-{number - 1}")

@@ -32,6 +32,8 @@ def a_partitioned_node_is_neither_healthy_nor_saved(story):
     expect(sh.json("health", "-timeout", "60s")["healthy"], "it needs no login")
     third.kill()
     wait_until(lambda: sh("health", "-timeout", "1s")[0] == UNAVAILABLE, 60, "the loss of the quorum")
+    _, _, err = Shell(f"{second.address},{third.address}")("put", "k", "v", "-timeout", "3s")
+    expect(second.address.encode() in err and third.address.encode() in err and err.count(b"\n") == 1, err)
 
 
 @test
