@@ -351,9 +351,17 @@ const struct cli_command cli_commands[] = {
     {"cert revoke", "FILE|USER", NULL, "revoke a client certificate, or all of a user's",
      "FILE is the certificate in PEM. With -all, the argument is a user, and all certificates\n"
      "that were issued to that user so far are revoked. Their connections end within 3 seconds.\n"
-     "It cannot be undone: issue a new certificate instead.",
+     "It cannot be undone: issue a new certificate instead. Exits with 3 if authentication is\n"
+     "enabled and the cluster does not know USER; the revocation is stored in any case.",
      1, 1, FLAGS(ASKING, OWN(ALL, "revoke all certificates that were issued to USER so far")),
      cli_run_cert_revoke},
+    {"cert list", "", NULL, "list the revoked certificates",
+     "Certificates are issued without a server, so the cluster has no list of them.\n"
+     "`phalanx clients` shows those in use.",
+     0, 0,
+     FLAGS(ASKING, OWN(DIR, "issue a certificate to a user named list, as `cert NAME` does"),
+           OWN(TTL, "the same, with this lifetime")),
+     cli_run_cert_list},
     {"cert", "NAME", NULL, "issue a client certificate from the cluster key",
      "Writes ca.pem, NAME.pem and NAME.key, for etcdctl or any gRPC client. Needs no server, only\n"
      "PHALANX_CLUSTER_KEY or PHALANX_CLUSTER_KEY_FILE. NAME is the user once authentication is\n"

@@ -95,6 +95,8 @@ void rpc_credentials_replace(struct rpc_credentials *credentials, const char *ce
 
 /* Copies the list of node/revocations.h that all credentials of this process go by. */
 void rpc_set_revocations(struct bytes list);
+/* Copies that list to `memory`, which has REVOCATIONS_BYTES_MAX bytes. */
+struct bytes rpc_get_revocations(uint8_t *memory);
 
 /* Whether this node may have missed a revocation of the certificate of a call's client, as it has
  * not caught up since its start; and whether it knows of one. */

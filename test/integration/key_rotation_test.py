@@ -280,6 +280,15 @@ def revoking_needs_root_and_a_client_certificate(story):
     expect(ask(story, node, OLD, "cert", "revoke", cert).status == 0)
     node.wait_for_log("msg=audit action=RevokeCertificate result=ok by=root .*shop")
 
+    refused = ask(story, node, "", "get", "k", "-timeout", "2s", "-tls-ca", ca, "-tls-cert", cert, "-tls-key", key)
+    expect("revoked" in refused.err and "is missing" not in refused.err, refused)
+    typo = ask(story, node, OLD, "cert", "revoke", "shpo", "-all")
+    expect((typo.status, typo.out) == (3, "") and "no user shpo" in typo.err, typo)
+    expect(ask(story, node, OLD, "cert", "revoke", "shop", "-all")[::2] == (0, ""))
+    listed = map(json.loads, ask(story, node, OLD, "cert", "list", "-o", "json").out.splitlines())
+    expect([(one["user"], "serial" in one) for one in listed] == [("shop", True), ("shpo", False), ("shop", False)])
+    expect(all(path.exists() for path in issue(story, "list", OLD)))
+
 
 @test
 def a_client_certificate_that_expires_soon_is_named_and_raises_an_alert(story):

@@ -1,6 +1,8 @@
-/* cert revoke. */
+/* cert revoke, cert list. */
+#include "backup/times.h"
 #include "os/clock.h"
 #include "phalanx/client/caller.h"
+#include "phalanx/client/probe.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
 #include "pki/describe.h"
@@ -8,6 +10,113 @@
 
 #include <errno.h>
 #include <unistd.h>
+
+/* ---- cert list ------------------------------------------------------------------------------- */
+
+/* The probe waits until the node has applied every acknowledged revocation. */
+static void attempt_list(void *list, struct rpc_client *client, uint64_t timeout_ms,
+                         struct rpc_outcome *ret_outcome) {
+    static uint8_t memory[REVOCATIONS_BYTES_MAX];
+    struct wire_writer w = wire_writer_of(memory, sizeof memory);
+    cli_probe_attempt(&(struct cli_probe){0}, client, timeout_ms, ret_outcome);
+    if (ret_outcome->code == RPC_OK)
+        rpc_client_revocations(client, &w, timeout_ms, ret_outcome);
+    if (ret_outcome->code == RPC_UNIMPLEMENTED)
+        (void)snprintf(ret_outcome->detail, sizeof ret_outcome->detail,
+                       "this needs a server of version 2.5 or later");
+    *(struct wire_reader *)list = wire_reader_of(bytes_of(memory, w.len));
+}
+
+static void print_revocation(const struct revocation *revocation, bool is_json) {
+    char time[BACKUP_TIME_BYTES];
+    bool is_one = revocation->serial.len > 0;
+    const struct bytes which =
+        is_one ? revocation->serial
+               : bytes_of_text(backup_print_time(time, revocation->issued_until_ms));
+    if (is_json) {
+        struct json json = cli_json_begin();
+        cli_json_bytes(&json, "user", revocation->user, CLI_RAW);
+        json_bytes(&json, is_one ? "serial" : "issued_until", which);
+        cli_json_end(&json);
+        return;
+    }
+    cli_print_escaped(stdout, revocation->user);
+    printf("\trevoked: %s %.*s\n", is_one ? "the certificate" : "all certificates issued until",
+           (int)which.len, (const char *)which.data);
+}
+
+static enum cli_exit list_revocations(void *context, struct cli_caller *caller) {
+    const struct cli_flags *flags = context;
+    struct wire_reader list = {0};
+    enum cli_exit end =
+        cli_caller_read(caller, "cert list: reading the revocations", true, attempt_list, &list);
+    if (end == CLI_EXIT_OK && list.len == 0 && !flags->is_json)
+        puts("no certificates are revoked; `phalanx clients` shows those in use");
+    while (end == CLI_EXIT_OK && list.len > 0) {
+        const struct revocation revocation = revocation_get(&list);
+        print_revocation(&revocation, flags->is_json);
+    }
+    return end;
+}
+
+enum cli_exit cli_run_cert_list(const struct cli_invocation *invocation) {
+    struct cli_flags flags = *invocation->flags;
+    if (!(flags.given & (CLI_FLAG_BIT(CLI_FLAG_DIR) | CLI_FLAG_BIT(CLI_FLAG_TTL))))
+        return cli_caller_run(&flags, list_revocations, &flags);
+    cli_error("cert: issuing a certificate to the user \"list\"; without -dir and -ttl, `phalanx "
+              "cert list` lists the revoked ones, and `phalanx clients` those in use");
+    return cli_run_cert(
+        &(struct cli_invocation){invocation->command, &flags, (const char *const[]){"list"}, 1});
+}
+
+/* ---- cert revoke ----------------------------------------------------------------------------- */
+
+struct order {
+    struct revocation revocation;
+    bool is_unknown; /* nothing shows that the user has a certificate */
+    bool has_authentication;
+};
+
+static bool has_connected(struct rpc_client *client, struct bytes user, uint64_t timeout_ms) {
+    static struct node_clients clients; /* both are large */
+    static struct rpc_members members;
+    struct rpc_outcome outcome;
+    bool is_found = false;
+    rpc_client_members(client, timeout_ms, &members, &outcome);
+    for (size_t i = 0; i < members.count && !is_found; i++) {
+        rpc_client_set_member(client, members.members[i].id);
+        rpc_client_clients(client, timeout_ms / members.count + 1, &clients, &outcome);
+        for (size_t k = 0; outcome.code == RPC_OK && k < clients.certificate_count; k++)
+            is_found |= bytes_equal(user, bytes_of_text(clients.certificates[k].certificate.user));
+    }
+    rpc_client_set_member(client, 0);
+    return is_found;
+}
+
+/* Certificates are issued offline, so the cluster knows only users, recent clients and earlier
+ * revocations. Errors are ignored, as the caller may have just revoked its own certificate. */
+static void look_for_user(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                          struct rpc_outcome *ret_outcome) {
+    struct order *order = context;
+    const struct bytes user = order->revocation.user;
+    struct kv_request read = {.operation = KV_AUTH_READ,
+                              .auth = {.read = KV_AUTH_STATUS, .user = user}};
+    struct kv_response response;
+    struct wire_reader list = {0};
+    rpc_client_auth(client, &read, timeout_ms, &response, ret_outcome);
+    order->has_authentication = ret_outcome->code == RPC_OK && response.auth.status.is_enabled;
+    read.auth.read = KV_AUTH_USER;
+    rpc_client_auth(client, &read, timeout_ms, &response, ret_outcome);
+    order->is_unknown =
+        ret_outcome->code == RPC_FAILED_PRECONDITION && !has_connected(client, user, timeout_ms);
+    if (order->is_unknown)
+        attempt_list(&list, client, timeout_ms, ret_outcome);
+    while (list.len > 0 && !list.has_failed) {
+        const struct revocation earlier = revocation_get(&list);
+        order->is_unknown &= earlier.serial.len == 0 || !bytes_equal(earlier.user, user);
+    }
+    ret_outcome->code = RPC_OK;
+}
 
 static void attempt(void *revocation, struct rpc_client *client, uint64_t timeout_ms,
                     struct rpc_outcome *ret_outcome) {
@@ -17,8 +126,13 @@ static void attempt(void *revocation, struct rpc_client *client, uint64_t timeou
                  "nothing was revoked: upgrade all members to 2.4 or later first");
 }
 
-static enum cli_exit send_revocation(void *revocation, struct cli_caller *caller) {
-    return cli_caller_read(caller, "cert revoke", true, attempt, revocation); /* safe to retry */
+static enum cli_exit send_revocation(void *context, struct cli_caller *caller) {
+    struct order *order = context;
+    enum cli_exit end = cli_caller_read(caller, "cert revoke", true, attempt,
+                                        &order->revocation); /* safe to retry */
+    if (end == CLI_EXIT_OK && order->revocation.serial.len == 0)
+        (void)cli_caller_read(caller, "cert revoke", true, look_for_user, order);
+    return end;
 }
 
 static bool read_certificate(const char *path, struct node_certificate *ret_certificate) {
@@ -34,7 +148,7 @@ static bool read_certificate(const char *path, struct node_certificate *ret_cert
 
 enum cli_exit cli_run_cert_revoke(const struct cli_invocation *invocation) {
     const char *argument = invocation->arguments[0], *suffix = strrchr(argument, '.');
-    bool is_of_user = invocation->flags->given & CLI_FLAG_BIT(CLI_FLAG_ALL);
+    bool is_of_user = invocation->flags->wants_all;
     struct node_certificate certificate = {0};
     if (is_of_user && suffix && (strcmp(suffix, ".pem") == 0 || strcmp(suffix, ".crt") == 0))
         return CLI_USAGE("cert revoke: -all takes the name of a user, not a file");
@@ -43,7 +157,15 @@ enum cli_exit cli_run_cert_revoke(const struct cli_invocation *invocation) {
     struct revocation revocation = {bytes_of_text(is_of_user ? argument : certificate.user),
                                     bytes_of_text(certificate.serial),
                                     is_of_user ? clock_unix_ms() : 0};
-    enum cli_exit end = cli_caller_run(invocation->flags, send_revocation, &revocation);
+    struct order order = {.revocation = revocation};
+    enum cli_exit end = cli_caller_run(invocation->flags, send_revocation, &order);
+    if (order.is_unknown) {
+        cli_error("cert revoke: warning: there is no user %s, and no recent client has that name. "
+                  "The revocation is stored, but may match no certificate: check the name with "
+                  "`phalanx clients`",
+                  argument);
+        return order.has_authentication ? CLI_EXIT_NOT_FOUND : CLI_EXIT_OK;
+    }
     if (end != CLI_EXIT_OK || invocation->flags->is_json)
         return end;
     if (is_of_user)

@@ -303,6 +303,15 @@ void rpc_client_revoke(struct rpc_client *client, const struct revocation *revoc
               rpc__revocation_encode(revocation), timeout_ms, ret_outcome, &ignored);
 }
 
+void rpc_client_revocations(struct rpc_client *client, struct wire_writer *list,
+                            uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
+    struct bytes body;
+    if (ask(client, "/phalanx.v1.ClusterService/ListRevocations", grpc_empty_slice(), timeout_ms,
+            ret_outcome, &body) &&
+        rpc__revocations_decode(body, list) != NULL)
+        outcome_unreadable(ret_outcome);
+}
+
 void rpc_client_take_backup(struct rpc_client *client, struct node_backup_taking *taking,
                             uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
     struct bytes body;

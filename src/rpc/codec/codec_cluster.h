@@ -61,6 +61,9 @@ const char *rpc__floor_decode(struct bytes body, struct revision_floor *ret_floo
 grpc_slice rpc__revocation_encode(const struct revocation *revocation);
 /* Writes the revocation to `w` with revocation_put(). Returns NULL or a static error message. */
 const char *rpc__revocation_decode(struct bytes body, struct wire_writer *w);
+/* The same for ListRevocationsResponse, and a list as in revocations.h. */
+grpc_slice rpc__revocations_encode(struct bytes list);
+const char *rpc__revocations_decode(struct bytes body, struct wire_writer *w);
 
 /* GetPage. The decoded HTTP message lies in `body`. False: the body is malformed. */
 grpc_slice rpc__page_request_encode(struct bytes request);

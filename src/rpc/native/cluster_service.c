@@ -35,6 +35,16 @@ void rpc__clients_on_call(struct rpc_call *call) {
     rpc__call_respond_with(call, body);
 }
 
+void rpc__revocations_on_call(struct rpc_call *call) {
+    if (rpc__refuse_unless_empty(call))
+        return;
+    uint8_t *memory = malloc(REVOCATIONS_BYTES_MAX);
+    CHECK(memory != NULL);
+    grpc_slice body = rpc__revocations_encode(rpc_get_revocations(memory));
+    free(memory);
+    rpc__call_respond_with(call, body);
+}
+
 static void send_report(struct rpc_call *call, const struct node_viewer *viewer) {
     const struct rpc__native_codec *codec = call->method->codec;
     const struct rpc_handlers *handlers = &call->queue->server->handlers;

@@ -201,6 +201,14 @@ void rpc_set_revocations(struct bytes list) {
     pthread_mutex_unlock(&revocations_lock);
 }
 
+struct bytes rpc_get_revocations(uint8_t *memory) {
+    pthread_mutex_lock(&revocations_lock);
+    const struct bytes list =
+        bytes_of(memcpy(memory, revocations, revocations_len), revocations_len);
+    pthread_mutex_unlock(&revocations_lock);
+    return list;
+}
+
 uint64_t rpc__tls_revocations_version(void) {
     return atomic_load(&revocations_version);
 }
