@@ -330,7 +330,7 @@ static void judge(struct server *s, const struct node_status *status, uint64_t n
 static void fill(struct server *s, const struct node_status *status, uint64_t now_ms) {
     static const struct raft_configuration nobody;
     const struct raft_configuration *members =
-        s->replica ? replica_configuration(s->replica) : &nobody;
+        s->replica ? replica_reported_configuration(s->replica) : &nobody;
     struct node_report *report = &s->reporter.report;
     struct node_digest before = report->members[0].digest; /* rates may stay as they are */
     report->member_count = 0;
@@ -366,8 +366,6 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
         report->step_downs_total = replica_raft(s->replica)->step_downs_total;
     report->leader_changes_total = s->leader_changes_total;
     report->planned_leader_changes_total = s->leader_changes_total - s->reporter.failovers_total;
-    report->state_used_bytes = status->state_used_bytes;
-    report->unflushed_bytes = status->unflushed_bytes;
     struct event_queue_busy busy = event_queue_busy(&s->event_queue);
     report->replica_busy_ms = busy.wall_ns / 1000000;
     report->replica_cpu_ms = busy.cpu_ns / 1000000;

@@ -372,10 +372,8 @@ struct node_report {
     uint64_t heartbeat_ms;
     bool is_joint; /* a change of voters is in progress */
     uint32_t quorum;
-    uint32_t voters_in_reach;  /* connected voters, including this node if it votes */
-    uint32_t failures_left;    /* voters that may still fail before writes stop */
-    uint64_t state_used_bytes; /* both as in its status */
-    uint64_t unflushed_bytes;
+    uint32_t voters_in_reach; /* connected voters, including this node if it votes */
+    uint32_t failures_left;   /* voters that may still fail before writes stop */
     uint64_t leader_changes_total;
     uint64_t planned_leader_changes_total; /* of these: transfers, and the first leader it saw */
     uint64_t step_downs_total;
