@@ -20,7 +20,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/watch/watch.h src/store/store.h src/store/restart.h src/store/etcd_guard.h src/store/protections.h
     src/replica/writes.h src/kv/unapplied.h src/kv/pin.h src/kv/inspect.h src/reads/readers.h src/rpc/server/large_reply.h
     src/kv/load.h src/store/defragment.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h src/recovery/etcd_check.h
-    src/backup/archive.h src/backup/deletes.h src/backup/times.h src/backup/uploader.h
+    src/backup/archive.h src/backup/changes.h src/backup/times.h src/backup/uploader.h
     src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
     src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h

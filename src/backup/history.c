@@ -1,6 +1,6 @@
 /* The changes of one key, or of a prefix, from a replay of all spans. Each is read
  * right after its entry, so no later compaction hides it. */
-#include "backup/deletes.h"
+#include "backup/changes.h"
 #include "backup/replay.h"
 #include "base/prefix.h"
 

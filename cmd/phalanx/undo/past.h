@@ -6,7 +6,7 @@
 #ifndef PHALANX_CLI_PAST_H
 #define PHALANX_CLI_PAST_H
 
-#include "backup/deletes.h"
+#include "backup/changes.h"
 #include "base/json.h"
 #include "phalanx/admin/sources.h"
 #include "phalanx/client/caller.h"

@@ -1,6 +1,6 @@
 /* The changes in a backup, with the values that they replaced. */
-#ifndef PHALANX_BACKUP_DELETES_H
-#define PHALANX_BACKUP_DELETES_H
+#ifndef PHALANX_BACKUP_CHANGES_H
+#define PHALANX_BACKUP_CHANGES_H
 
 #include "backup/archive.h"
 
