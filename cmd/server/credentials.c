@@ -18,10 +18,21 @@ static void put_host(struct text_writer *w, const char *prefix, const char *host
         text_put(w, item);
 }
 
+/* Clients in its namespace dial the Kubernetes Service NAME.NAMESPACE.svc as NAME. */
+static void put_short_service_name(struct text_writer *w, struct address address) {
+    const char *last_dot = strrchr(address.host, '.');
+    if (last_dot == NULL || strcmp(last_dot, ".svc") != 0)
+        return;
+    address.host[strcspn(address.host, ".")] = '\0';
+    put_host(w, "", address.host);
+}
+
 static void put_address(struct text_writer *w, const char *text) {
     struct address address;
-    if (address_split(text, &address) && !address_is_wildcard(&address))
-        put_host(w, "", address.host);
+    if (!address_split(text, &address) || address_is_wildcard(&address))
+        return;
+    put_host(w, "", address.host);
+    put_short_service_name(w, address);
 }
 
 static void put_urls(struct text_writer *w, const char *urls) {

@@ -133,7 +133,7 @@ TLS_NAME: {{ include "phalanx.headlessHost" . }}
 {{- end -}}
 {{- $hosts := list (printf "$(POD_NAME).%s" $headless) (include "phalanx.serviceHost" .) -}}
 {{- if include "phalanx.keySecret" . -}}
-{{- /* The certificate names the advertised hosts and TLS_NAME, and so each form of the Service's name. */ -}}
+{{- /* The certificate names the advertised hosts. Images before 2.5 need TLS_NAME for the shortest form. */ -}}
 {{- $hosts = concat $hosts (include "phalanx.serviceHosts" . | fromJsonArray) | uniq -}}
 CLUSTER_KEY_FILE: /etc/phalanx/CLUSTER_KEY
 TLS_NAME: {{ quote $name }}
