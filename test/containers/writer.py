@@ -25,9 +25,9 @@ def main():
         context.load_verify_locations(f"{folder}/ca.pem")
         context.load_cert_chain(f"{folder}/shop.pem", f"{folder}/shop.key")
 
-    def post(path, body, headers):
+    def post(path, body, headers, timeout):
         request = urllib.request.Request(f"{options.url}/v3/{path}", json.dumps(body).encode(), headers)
-        with urllib.request.urlopen(request, timeout=float(options.timeout), context=context) as response:
+        with urllib.request.urlopen(request, timeout=timeout, context=context) as response:
             return json.load(response)
 
     headers = {}
@@ -36,9 +36,11 @@ def main():
         try:
             if options.login and not headers:
                 name, password = options.login.split(":")
-                login = post("auth/authenticate", {"name": name, "password": password}, {})
+                # Each abandoned login would still cost the server a password hash.
+                login = post("auth/authenticate", {"name": name, "password": password}, {}, 30)
                 headers = {"Authorization": login["token"]}
-            result["revision"] = int(post("kv/put", {"key": result["key"]}, headers)["header"]["revision"])
+            response = post("kv/put", {"key": result["key"]}, headers, float(options.timeout))
+            result["revision"] = int(response["header"]["revision"])
         except (OSError, http.client.HTTPException) as error:
             result["error"], headers = repr(error), {}
         print(json.dumps({**result, "at": time.monotonic()}), flush=True)
