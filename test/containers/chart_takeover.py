@@ -75,7 +75,8 @@ def take_over_from_another_chart(etcd):
     """Two members cannot start at first, and the third must not count as ready while it waits for them."""
     start_etcd(etcd, "--set version=8,removeMemberOnContainerTermination=false")
     etcd.run("\n".join(re.findall(r"Run: (.*)", etcd.attempt(documented(INSIDE)).stderr)))
-    etcd.run(documented(INSIDE) + "helm uninstall store")
+    etcd.run(documented(INSIDE))
+    etcd.run("mkdir -p /opt/empty; cp test/containers/etcd_chart/Chart.yaml /opt/empty; helm upgrade store /opt/empty")
     volumes = etcd.node.kubectl("get pvc data-store-etcd-0 data-store-etcd-1 -o jsonpath={..volumeName}").split()
     obstacles = " ".join(f"/opt/{volume}/log" for volume in volumes)
     etcd.run(f"touch {obstacles}; " + documented(INSIDE, 1).replace("--wait", ""))
@@ -85,6 +86,7 @@ def take_over_from_another_chart(etcd):
     release = Release(etcd.node, "phalanx", "store-etcd", etcd.login)
     release.resolve()
     release.expect_voters(3)
+    release.run("helm test phalanx; helm uninstall store")
     release.node.story.say("the volumes of a stopped etcd were taken over")
     remove(release)
 
