@@ -2,6 +2,7 @@
 #include "replica/headroom.h"
 #include "replica/internal.h"
 #include "replica/quota.h"
+#include "replica/root_user.h"
 
 #include <stdlib.h>
 
@@ -296,6 +297,8 @@ void replica__request(struct replica *r, struct replica_request *request) {
     else if (r->writes == NODE_WRITES_SEALED && (kv_request_is_write(request->request) ||
                                                  request->request->operation == KV_LEASE_RENEW))
         refuse(r, request, STATUS_UNAVAILABLE, NODE_SEALED_TEXT);
+    else if (replica__awaits_auth(r))
+        enlist(r, &r->waiting, request);
     else if (kv_request_is_write(request->request))
         write_request(r, request);
     else
