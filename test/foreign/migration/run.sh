@@ -30,6 +30,7 @@ case ${1:-} in
             /usr/bin/python3 etcd_test.py "${@:2}"
             [ $# -gt 1 ] || /usr/bin/python3 in_place_test.py
             [ $# -gt 1 ] || /usr/bin/python3 check_test.py
+            [ $# -gt 1 ] || /usr/bin/python3 runbooks_test.py
         done
         [ $# -gt 1 ] || ./run.sh past
         ;;
@@ -53,6 +54,8 @@ case ${1:-} in
         build_1_0
         PHALANX_ETCD_BIN=$(../tools.sh etcd)
         /usr/bin/python3 fixtures.py
+        PHALANX_ETCD_BIN=$(../tools.sh etcd 3.4.16)
+        /usr/bin/python3 past_fixture.py
         ;;
     bench)
         PHALANX_ETCD_BIN=$(../tools.sh etcd)
