@@ -171,7 +171,17 @@ void findings__slow_commits(struct findings_look *look) {
 void findings__leader_misplaced(struct findings_look *look) {
     const struct node_placement *placement = &look->view->report->placement;
     const struct node_member *better = node_member_find(look->view->report, placement->better);
-    if (placement->better != 0 && better && placement->moves_in_ms == NODE_UNKNOWN)
+    const struct node_member *unserved = node_member_find(look->view->report, placement->unserved);
+    if (placement->better == 0 || !better || placement->moves_in_ms != NODE_UNKNOWN)
+        return;
+    look->is_urgent = unserved != NULL;
+    if (unserved)
+        findings__find(
+            look, unserved, 0,
+            "the leader, %.40s, {cannot|could not} serve %.40s, and its placement policy "
+            "{forbids|forbade} a move: run `phalanx transfer-leader %s`",
+            look->view->status->name, unserved->name, better->name);
+    else
         findings__find(look, NULL, 0,
                        "%s {is|was} the best leader, but the leadership transfer {is|was} blocked",
                        better->name);

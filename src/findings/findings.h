@@ -43,6 +43,7 @@ struct findings_case {
     uint64_t since_ms; /* when it was first seen, and last */
     uint64_t seen_ms;
     uint64_t size; /* of its worst moment, which `finding.past` tells */
+    bool is_urgent;
     struct node_finding finding;
 };
 

@@ -40,6 +40,7 @@ struct findings_look {
     bool is_effect; /* these three are at first as the rule has them */
     const char *section;
     const char *figure;
+    bool is_urgent; /* the finding shows without the rule's delay */
 };
 
 /* This node as a member. NULL before the first report. */

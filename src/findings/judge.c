@@ -77,10 +77,11 @@ void findings__find(struct findings_look *look, const struct node_member *subjec
     memcpy(found->finding.text, text, sizeof text);
     choose_words(found->finding.text, false);
     found->seen_ms = look->view->now_ms;
+    found->is_urgent = look->is_urgent;
 }
 
 static bool is_shown(const struct findings_case *c) {
-    return c->seen_ms - c->since_ms >= (uint64_t)c->rule->after_s * 1000;
+    return c->is_urgent || c->seen_ms - c->since_ms >= (uint64_t)c->rule->after_s * 1000;
 }
 
 /* What has not lasted long enough to show must be there at every look. */

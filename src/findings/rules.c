@@ -91,7 +91,7 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxRegionHoldsQuorum",  WARNING,  LEADER, CAUSE,   10,   0, "topology", "",                    findings__one_region,
         "move voters to other regions, or set NODE_REGION to the zone"},
     {"PhalanxLeaderMisplaced",    WARNING,  LEADER, EFFECT, 600,   0, "topology", "",                    findings__leader_misplaced,
-        "run `phalanx leader`, which says why the leader cannot move"},
+        "run `phalanx leader`, and then the `transfer-leader` command that it prints"},
     {"PhalanxClocks",             WARNING,  LEADER, CAUSE,   60,   0, "peers",    "",                    findings__clocks,
         "synchronize the clocks with NTP, for example with chronyd"},
     {"PhalanxVersions",           WARNING,  LEADER, CAUSE,    0,   0, "peers",    "version",             findings__versions,

@@ -497,7 +497,7 @@ static void report_move(const struct move *move, const struct placement_view *vi
                         struct node_placement *report) {
     report->better = move->place->id;
     report->better_ms = view->now_ms - move->since_ms;
-    report->unserved = move->unserved;
+    report->unserved = view->is_changing ? 0 : move->unserved;
     if (!is_blocked(move, view))
         report->moves_in_ms = move->at_ms > view->now_ms ? move->at_ms - view->now_ms : 0;
 }

@@ -1,8 +1,11 @@
 """The network breaks: whoever still has a majority goes on, nobody reads what is old, and it heals."""
 
+import re
+
 from support import expect, main, test
 from support.client import CallFailed
 from support.cluster import STEADY
+from support.story import wait_until
 
 
 def expect_no_stale_read(node, key, value, tries=4):
@@ -81,6 +84,7 @@ def a_follower_that_hears_another_follower_only_disturbs_nobody(story):
     cluster = story.cluster(3, **STEADY).start()
     leader = cluster.wait_until_all_follow()
     away, between = cluster.others(leader)
+    expect(story.cli("leader", "off", "-addr", leader.address, "-timeout", "60s").status == 0)
     term = leader.client().status().term
     cluster.separate([leader], [away])
     away.wait_for_status(lambda status: not status.leader_id, 20, "that it misses the leader")
@@ -92,6 +96,28 @@ def a_follower_that_hears_another_follower_only_disturbs_nobody(story):
         pass  # nobody takes it to the leader
     cluster.heal()
     expect(cluster.wait_level().term == term, "the term moved; it was", term)
+
+
+@test
+def the_leader_leaves_a_broken_link_unless_it_is_pinned(story):
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.wait_until_all_follow()
+    away, between = cluster.others(leader)
+
+    def cli(*words):
+        return story.cli(*words, "-addr", leader.address, "-timeout", "60s")
+
+    expect(cli("leader", "pin", leader.name).status == 0)
+    cluster.separate([leader], [away])
+    advice = wait_until(lambda: re.search(r"`phalanx\s+(transfer-leader\s+\S+)`", cli("doctor").out), 60, "advice")
+    expect(cli(*advice[1].split()).status == 0)
+    away.put("key", "after the advised transfer")
+
+    expect(cli("leader", "auto").status == 0)
+    cluster.heal()
+    cluster.separate([between], [away])
+    away.wait_for_status(lambda status: status.leader_id == leader.name, 60, "that the leader moves by itself")
+    away.put("key", "after the automatic transfer")
 
 
 if __name__ == "__main__":

@@ -296,6 +296,18 @@ static void says_where_the_leader_should_be(void **state) {
           "node-1 is the best leader, but the leadership transfer is blocked");
 }
 
+static void names_the_transfer_that_a_pin_forbids(void **state) {
+    (void)state;
+    report.placement = (struct node_placement){.wish.mode = PLACEMENT_PINNED,
+                                               .better = report.members[1].identity,
+                                               .unserved = report.members[2].identity,
+                                               .moves_in_ms = NODE_UNKNOWN};
+    pass(1);
+    finds("PhalanxLeaderMisplaced", "node-2",
+          "the leader, node-0, cannot serve node-2, and its placement policy forbids a move: run "
+          "`phalanx transfer-leader node-1`");
+}
+
 static void says_that_an_upgrade_was_not_finished(void **state) {
     (void)state;
     strcpy(report.members[2].digest.version, "2.0.0");
@@ -702,6 +714,7 @@ int main(void) {
         TEST(says_that_leaders_come_and_go),
         TEST(says_that_writes_take_longer_than_distances_explain),
         TEST(says_where_the_leader_should_be),
+        TEST(names_the_transfer_that_a_pin_forbids),
         TEST(says_that_an_upgrade_was_not_finished),
         TEST(says_whose_clock_is_wrong),
         TEST(says_that_the_disk_is_full),
