@@ -208,6 +208,7 @@ void server__tend_lifecycle(struct server *s) {
                                     .tend.is_transferring = snapshots_is_busy(s->snapshots)};
     if (s->replica) {
         event.tend.leads = replica_leads(s->replica);
+        event.tend.removed_absent = members_removed_absent(s->members).value;
         event.tend.has_leader = replica_leader(s->replica) != 0;
         event.tend.last_index = replica_last_index(s->replica);
         event.tend.last_term = replica_raft(s->replica)->last_term;

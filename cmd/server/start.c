@@ -166,6 +166,7 @@ static enum status start_members(struct server *s) {
                       .replaces = settings->autopilot_replaces,
                       .dead_ms = settings->autopilot_dead_ms},
         .lineage = &lifecycle_status(s->lifecycle)->lineage,
+        .absent = &lifecycle_status(s->lifecycle)->absent,
         .etcd_roles = server__etcd_roles,
         .context = s,
         .placement = {.wait_ms = settings->leader_move_ms},

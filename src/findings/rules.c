@@ -43,7 +43,8 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxRestored",           WARNING,  ALL,    CAUSE,    0,   0, "backup",   "",                    findings__restored,
         "find out why the volumes were lost, and repeat the later writes; this ends after 5 days"},
     {"PhalanxVotersMissing",      WARNING,  LEADER, CAUSE,   10,   0, "topology", "",                    findings__voters_missing,
-        "start the other nodes; if they run, use `phalanx member add` and `promote`"},
+        "start the other nodes; if they run, use `phalanx member add` and `promote`. To remove "
+        "a member of etcd that will never join, see the leader's log"},
     {"PhalanxSlowDisk",           WARNING,  ITSELF, CAUSE,   60,  60, "peers",    "sync_p99_ms",         findings__slow_disk,
         "look for a busy or failing disk"},
     {"PhalanxQuota",              WARNING,  ITSELF, CAUSE,    0,   0, "data",     NODE_QUOTA_FIGURE,     findings__quota,

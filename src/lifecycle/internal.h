@@ -344,6 +344,7 @@ bool lifecycle__is_left_behind(const struct lifecycle *l, const struct raft_conf
                                const struct raft_configuration *newest);
 /* A converted cluster holds its writes until a majority of etcd's voters vote in it. */
 bool lifecycle__awaits_voters(const struct lifecycle *l);
+void lifecycle__tend_absent(struct lifecycle *l, struct bytes removed);
 void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configuration *applied);
 void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known *peer);
 

@@ -58,6 +58,7 @@ static void tend(struct lifecycle *l, const struct lifecycle_event *e) {
     l->is_transferring = e->tend.is_transferring;
     l->standing.is_empty &= e->tend.last_index == 0;
     lifecycle__tend_service(l, e->tend.write_count);
+    lifecycle__tend_absent(l, e->tend.removed_absent);
     lifecycle__retry_notes(l);
     if (l->store == LIFECYCLE_WRITE_FAILED)
         lifecycle__store_cluster(l);

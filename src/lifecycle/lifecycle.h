@@ -259,6 +259,7 @@ struct lifecycle_event {
             raft_index last_index; /* last index in the replica's log */
             uint64_t write_count;  /* clients' writes that this process has proposed */
             raft_term last_term;
+            struct bytes removed_absent; /* IDs (u64) of absent etcd members that were removed */
         } tend;
         struct lifecycle_peer peer;
         raft_id disconnected;
@@ -372,7 +373,8 @@ struct lifecycle_status {
     bool has_been_member;
     raft_index outside_index; /* index of the configuration that removed this node; 0: none */
     struct node_lineage lineage;
-    struct node_facts facts;   /* for the archive, once `may_upload` is set */
+    struct node_conversion absent; /* members of the converted etcd cluster that have not joined */
+    struct node_facts facts;       /* for the archive, once `may_upload` is set */
     bool may_upload;           /* a cluster that is not in the archive yet may start uploading */
     uint64_t corruption_count; /* stores that this start has found corrupt */
 };

@@ -208,6 +208,30 @@ void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configura
     l->standing.etcd = (struct node_conversion){0};
 }
 
+/* Only a connected member tells its ID in etcd, so all members must be connected. */
+static struct node_conversion find_absent(const struct lifecycle *l) {
+    struct node_conversion absent = l->standing.etcd;
+    size_t known = 1;
+    node_conversion_set(&absent, l->standing.etcd_member_id, 0);
+    for (size_t i = 0; i < l->peer_count; i++) {
+        node_conversion_set(&absent, l->peers[i].standing.etcd_member_id, 0);
+        known += raft_configuration_find(&l->members, l->peers[i].id) != NULL;
+    }
+    return known == l->members.count ? absent : (struct node_conversion){0};
+}
+
+/* A removal must not shrink the majority of etcd's voters that the first write waits for. */
+void lifecycle__tend_absent(struct lifecycle *l, struct bytes removed) {
+    size_t count = l->standing.etcd.count;
+    if (!l->has_replica || lifecycle__awaits_voters(l))
+        return;
+    for (struct wire_reader r = wire_reader_of(removed); r.len >= sizeof(uint64_t);)
+        node_conversion_set(&l->standing.etcd, wire_get_u64(&r), 0);
+    if (l->standing.etcd.count != count)
+        lifecycle__follow_restored(l, &l->members);
+    l->status.absent = find_absent(l);
+}
+
 static void adopt_source(struct lifecycle *l, const struct lifecycle_standing *other) {
     uint8_t memory[LIFECYCLE_STANDING_BYTES];
     struct wire_writer w = wire_writer_of(memory, sizeof memory);

@@ -24,6 +24,7 @@
 
 /* How often the log says that a change was refused. */
 #define REFUSED_LOG_MS 30000
+#define ABSENT_LOG_MS 60000 /* likewise, that a member of etcd has not joined */
 
 /* A note: identities of 8 bytes, little-endian, the oldest first. */
 #define REMOVED_KEY "removed"
@@ -242,6 +243,11 @@ static void look(struct members *m) {
     if (m->is_guarded && wanted.kind == AUTOPILOT_NOTHING &&
         view.now_ms >= m->runner.hurry_until_ms)
         tell_guarded(&view);
+    if (m->config.absent->count > 0)
+        log_every(ABSENT_LOG_MS, LOG_LEVEL_INFO,
+                  "a member of the etcd cluster has not joined yet. If it never will, remove it "
+                  "with etcdctl member remove and this ID",
+                  log_hex("member_id", m->config.absent->members[0].id));
     if (has_joining_node(&view))
         m->runner.look_at_ms = view.now_ms + HURRIED_LOOK_MS;
     give_change(m, &wanted);

@@ -21,6 +21,7 @@
 #include "base/text.h"
 #include "members/autopilot.h"
 #include "members/placement.h"
+#include "node/node_conversion.h"
 #include "peers/discovery.h"
 #include "peers/forwarder.h"
 #include "peers/peers.h"
@@ -41,6 +42,7 @@ struct members_config {
     bool knows_nodes; /* strangers cannot pass for nodes: there is a TLS_NAME or a GOSSIP_KEY */
     struct autopilot_config autopilot; /* steady_ms is worked out */
     const struct node_lineage *lineage;
+    const struct node_conversion *absent; /* as in struct lifecycle_status */
     bool (*etcd_roles)(void *context, raft_id id, unsigned *ret_roles); /* lifecycle_etcd_roles() */
     void *context;
     struct placement_config placement;
@@ -81,6 +83,10 @@ uint64_t members_etcd_id(struct members *m, raft_id identity);
 /* Whether MemberAdd added this node as a voter, and its promotion is not complete. Until the joint
  * configuration has ended, the cluster still needs a majority of the old voters. */
 bool members_is_to_vote(struct members *m, raft_id identity);
+
+/* The setting with the IDs (u64) of the members of a converted etcd cluster that were removed
+ * before they joined. Borrowed until the replica next runs. */
+struct kv_setting members_removed_absent(struct members *m);
 
 /* In each round of the loop, at members_deadline_ms() at the latest: change what is to be
  * changed. */

@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define REMOVED_ABSENT_SETTING "removed from etcd"
+
 /* A call on its way to the loop. */
 struct member_request {
     struct callback event;
@@ -25,7 +27,7 @@ struct asked_change {
     struct replica_change replica; /* first: the replica gives it back as this */
     struct members *members;
     struct rpc_call *rpc;
-    uint8_t roster[ROSTER_BYTES_MAX];
+    uint8_t value[ROSTER_BYTES_MAX]; /* of the setting that it carries */
 };
 
 /* ---- Names ----------------------------------------------------------------------------------- */
@@ -136,8 +138,8 @@ static void refuse_name(const struct member_request *request, const char *member
     rpc_reply_status(request->rpc, STATUS_PRECONDITION, true, text);
 }
 
-static void post_change(struct members *m, const struct member_request *request,
-                        const struct replica_change *replica) {
+static struct asked_change *new_change(struct members *m, const struct member_request *request,
+                                       const struct replica_change *replica) {
     struct asked_change *change = calloc(1, sizeof *change);
     CHECK(change);
     change->members = m;
@@ -145,9 +147,15 @@ static void post_change(struct members *m, const struct member_request *request,
     change->replica = *replica;
     change->replica.event.kind = REPLICA_CHANGE;
     change->replica.deadline_ms = request->deadline_ms;
+    return change;
+}
+
+static void post_change(struct members *m, const struct member_request *request,
+                        const struct replica_change *replica) {
+    struct asked_change *change = new_change(m, request, replica);
     if (request->change.peer_urls[0] != '\0' ||
         (replica->kind != REPLICA_CHANGE_TRANSFER && members__place(m, replica->member) != 0))
-        (void)members__roster_attach(m, &change->replica, change->roster);
+        (void)members__roster_attach(m, &change->replica, change->value);
     event_queue_post(m->config.event_queue, &change->replica.event);
 }
 
@@ -218,6 +226,30 @@ static void update(struct members *m, const struct member_request *request) {
     }
 }
 
+struct kv_setting members_removed_absent(struct members *m) {
+    struct kv_setting setting;
+    uint64_t age_ms;
+    enum status status =
+        replica_setting(m->replica, bytes_of_text(REMOVED_ABSENT_SETTING), &setting, &age_ms);
+    return status == STATUS_OK ? setting : (struct kv_setting){0};
+}
+
+/* Such a member is in no configuration, so a setting tells all nodes not to expect it any more. */
+static void remove_absent(struct members *m, const struct member_request *request) {
+    struct kv_setting before = members_removed_absent(m);
+    struct asked_change *change =
+        new_change(m, request,
+                   &(struct replica_change){.kind = REPLICA_CHANGE_SET,
+                                            .setting = bytes_of_text(REMOVED_ABSENT_SETTING),
+                                            .replaced_index = before.index});
+    struct wire_writer w = wire_writer_of(change->value, sizeof change->value);
+    wire_put_u64(&w, request->change.member.id);
+    if (before.value.len > 0)
+        wire_put(&w, before.value.data, before.value.len);
+    change->replica.value = bytes_of(change->value, w.len);
+    event_queue_post(m->config.event_queue, &change->replica.event);
+}
+
 static void give_change(struct members *m, const struct member_request *request) {
     const struct rpc_change *asked = &request->change;
     members__roster_load(m);
@@ -267,6 +299,9 @@ static void start_change(struct members *m, const struct member_request *request
         update(m, request);
     else if (request->change.peer_urls[0] != '\0')
         invite(m, request);
+    else if (request->change.kind == RPC_CHANGE_REMOVE &&
+             node_conversion_roles(m->config.absent, request->change.member.id) != 0)
+        remove_absent(m, request);
     else
         give_change(m, request);
 }

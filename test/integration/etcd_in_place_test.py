@@ -8,6 +8,7 @@ import contextlib
 import http.client
 import re
 import shutil
+import urllib.request
 
 from support import expect, main, proto, test
 from support.client import CallFailed
@@ -104,6 +105,26 @@ def a_member_that_rejoins_with_stale_flags_starts_no_empty_cluster(story):
         member.kill()
     database.write_bytes(bytes(2**16))
     expect(member.launch(*flags, "--", "--rejoin").exit_status(60) == 2 and "name no other member" in member.log())
+
+
+@test
+def a_member_of_etcd_that_never_joins_can_be_removed(story):
+    _, middle, behind = stored_members(story)
+    behind.run()
+    keys_of(middle.run())
+    absent = wait_until(lambda: re.search(r"has not joined yet.*member_id\W+(\w{16})", middle.log() + behind.log()),
+                        60, "the ID of the absent member")
+
+    def expected_voters(member):
+        with urllib.request.urlopen(f"{member.client_url}/metrics", timeout=60) as response:
+            return int(re.search(rb"(?m)^phalanx_restore_voters_expected (\d+)", response.read())[1])
+
+    expect(expected_voters(middle) == 3)
+    expect(len(behind.member("Remove", ID=int(absent[1], 16)).members) == 2)
+    wait_until(lambda: expected_voters(middle) == expected_voters(behind) == 0, 60, "that no voter is missing")
+    middle.kill()
+    expect("acknowledged" in keys_of(middle.run()))
+    wait_until(lambda: expected_voters(middle) == 0, 60, "that the removal outlasts a restart")
 
 
 if __name__ == "__main__":

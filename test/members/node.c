@@ -139,12 +139,14 @@ void node_destroy(struct node *node) {
 /* seams.c takes each handle for the node. */
 static void start_members(struct node *node) {
     static const struct node_lineage lineage;
+    static const struct node_conversion absent;
     const struct members_config config = {.identity = &node->identity,
                                           .address = node->address,
                                           .region = "",
                                           .election_ms = world.election_ms,
                                           .autopilot = world.autopilot,
                                           .lineage = &lineage,
+                                          .absent = &absent,
                                           .placement.wait_ms = LEADER_MOVE_MS,
                                           .log = (void *)node,
                                           .log_writer = (void *)node,
