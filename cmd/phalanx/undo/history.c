@@ -106,13 +106,15 @@ static enum cli_exit print_compacted(struct history *h) {
 static enum cli_exit conclude(const struct history *h) {
     const struct cli_past *past = &h->past;
     bool is_complete = cli_past_is_complete(past);
+    /* A script needs no message if it sees the key's creation, or the version numbers in JSON. */
+    bool is_evident = (h->begins_at_creation || past->flags->is_json) &&
+                      past->backup == CLI_BACKUP_NONE && !isatty(STDERR_FILENO);
     (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
     if (h->printed == 0)
         cli_error("history: %s: %s",
                   is_complete ? "this key has no history" : "the key may have older versions",
                   cli_past_describe(past).text);
-    else if (!is_complete &&
-             (!h->begins_at_creation || past->backup != CLI_BACKUP_NONE || isatty(STDERR_FILENO)))
+    else if (!is_complete && !is_evident)
         cli_error("history: %s%s%s", cli_past_describe(past).text,
                   past->backup == CLI_BACKUP_MORE ? ": read it with -backup " : "",
                   past->backup == CLI_BACKUP_MORE ? past->url : "");
