@@ -160,7 +160,7 @@ bool rpc__call_agent_is(const struct rpc_call *call, const char *prefix);
 
 /* Negative once the deadline has passed; INT32_MAX if there is none. */
 int32_t rpc__ms_until(gpr_timespec deadline);
-/* Milliseconds after which an answer still reaches the caller in time, at most REQUEST_WAIT_MS_MAX;
+/* Milliseconds after which an answer still reaches the caller in time, up to a limit;
  * 0: its deadline has passed. */
 uint64_t rpc__call_wait_ms(const struct rpc_call *call);
 

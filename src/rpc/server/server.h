@@ -119,7 +119,7 @@ struct rpc_handlers {
     void *context; /* of those that are in no group */
     /* A well-formed, checked KV request. On a completion-queue thread: hand it over and return.
      * `request` stays valid until rpc_reply(call). `wait_ms`: how long an answer may take to reach
-     * the caller before its deadline, at most REQUEST_WAIT_MS_MAX but for KV_PERMIT.
+     * the caller before its deadline, at most rpc_call_commit_ms_max() but for KV_PERMIT.
      * STATUS_OVERLOAD, STATUS_UNAVAILABLE: not taken; the room refuses it with that status and the
      * not-applied mark. */
     enum status (*on_request)(void *context, struct rpc_call *call,
@@ -291,6 +291,8 @@ bool rpc_call_wants_members(const struct rpc_call *call);
 
 /* Whether another node forwarded it. Then it is answered here or refused, not forwarded again. */
 bool rpc_call_is_forwarded(const struct rpc_call *call);
+/* How long a request may take to commit: REQUEST_WAIT_MS_MAX, and more for a large message. */
+uint64_t rpc_call_commit_ms_max(const struct rpc_call *call);
 /* Answers with the other node's message, status, detail and mark, unchanged. `completion` is that
  * of rpc_link_forward(), or of rpc_client_forward() and the newest of its queue. */
 struct rpc_completion;
