@@ -3,6 +3,8 @@
 
 import concurrent.futures
 import itertools
+import json
+import pathlib
 import random
 import re
 import statistics
@@ -14,7 +16,7 @@ from support import expect, main, test
 from support.client import insist
 from support.history import Clients, History
 from support.mesh import ADDRESSES, ROUND_TRIPS, Mesh, machine, quorum_trip, region_of
-from support.story import ROOT, is_soon, long_test, slowness, wait_until
+from support.story import CLI, ROOT, is_soon, long_test, slowness, wait_until
 
 # An election timeout is 4 to 8 s, and the first vote may be split. Then votes and the first commit
 # go around the world.
@@ -100,6 +102,50 @@ def clients_get_through_loss_and_late_packets(story):
     clients.wait_for(50)  # with one packet in twenty lost, and some late
     clients.stop()
     history.expect_all_well(mesh)
+
+
+def lacking_bbr(story, node, **environment):
+    """The members of which `phalanx doctor` says so."""
+    told = json.loads(story.cli("doctor", "-o", "json", "-addr", node.address, **environment).out)
+    return [problem["member"] for problem in told["problems"] if problem["check"] == "bbr"]
+
+
+@test
+def a_slow_large_put_without_bbr_causes_no_election_and_fails_no_read(story):
+    mesh = Mesh(story, MESH_TCP="lock cubic")
+    leader = mesh.wait_until_all_follow()
+    wait_until(lambda: len(lacking_bbr(story, leader)) == 5, 60, "that doctor misses BBR")
+    mesh.degrade(0, mbit=1)  # the put takes two election timeouts
+    elections = mesh.elections()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        put = pool.submit(leader.client().put, "large", "v" * 1_000_000)
+        while not put.done():
+            for node in mesh:
+                node.standing_client().get("small", timeout=5 * slowness())
+    put.result()
+    expect(mesh.elections() == elections, "the put caused an election")
+
+
+@test
+def clients_reach_their_nearest_node_and_peers_select_bbr(story):
+    key = "5a" * 32
+    mesh = Mesh(story, CLUSTER_KEY=key)
+    expect(story.cli("cert", "app", "-dir", story.directory, PHALANX_CLUSTER_KEY=key).status == 0)
+
+    def ask(host, *words):
+        return mesh.run("exec", "sin", CLI, *words, "-addr", f"{host}.phalanx.internal:9000", "-timeout", "60s",
+                        "-tls-ca", story.directory / "ca.pem", "-tls-cert", story.directory / "app.pem",
+                        "-tls-key", story.directory / "app.key")
+
+    ask("top1.nearest.of", "put", "key", "value")
+    for host, region in (("top1.nearest.of", "sin"), ("machine-ord.vm", "ord"), ("jnb", "jnb")):
+        expect(ask(host, "status").startswith(machine(region)), host)
+    if "bbr" in pathlib.Path("/proc/sys/net/ipv4/tcp_available_congestion_control").read_text():
+        wait_until(lambda: mesh.run("exec", "sin", "ss", "-ti", "dst", f"[{ADDRESSES['lhr']}]").count(" bbr ") == 2,
+                   30, "that both connections to London use BBR")
+        expect(not lacking_bbr(story, mesh[machine("sin")], PHALANX_CLUSTER_KEY=key))
+    mesh.kill(mesh[machine("sin")])
+    expect(ask("top1.nearest.of", "status").startswith(machine("fra")))
 
 
 # Clients of one region, each of whom writes again once it has its answer. Prints the time of each one's

@@ -22,6 +22,19 @@ static void tells_http2_by_its_preface(void **state) {
     assert_int_equal(of_text("\x16\x03\x01"), RPC__PROTOCOL_HTTP);
 }
 
+static void tells_a_bulk_connection_by_its_window(void **state) {
+    (void)state;
+    char first[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+                   "\0\0\x0c\4\0\0\0\0\0"
+                   "\0\2\0\0\0\0"
+                   "\0\4\0\1\x0b\x17";
+    size_t len = sizeof first - 1;
+    assert_int_equal(rpc__protocol_of(bytes_of(first, len)), RPC__PROTOCOL_BULK);
+    assert_int_equal(rpc__protocol_of(bytes_of(first, len - 1)), RPC__PROTOCOL_GRPC);
+    first[len - 1]++;
+    assert_int_equal(rpc__protocol_of(bytes_of(first, len)), RPC__PROTOCOL_GRPC);
+}
+
 static void waits_while_both_are_possible(void **state) {
     (void)state;
     assert_int_equal(of_text(""), RPC__PROTOCOL_OPEN);
@@ -113,6 +126,7 @@ static void leaves_what_is_no_hello_to_grpc(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tells_http2_by_its_preface),
+        cmocka_unit_test(tells_a_bulk_connection_by_its_window),
         cmocka_unit_test(waits_while_both_are_possible),
         cmocka_unit_test(tells_by_the_protocols_offered_under_tls),
         cmocka_unit_test(waits_for_the_whole_hello),
