@@ -100,6 +100,7 @@ model_packages=(
 
 runtime_packages=(
     ca-certificates
+    openssl # the Helm chart reads the API server with it
     tini
 )
 

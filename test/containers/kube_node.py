@@ -153,7 +153,8 @@ class Node:
             {"apiVersion": API, "kind": "InitConfiguration", "localAPIEndpoint": {"advertiseAddress": ADDRESS},
              "nodeRegistration": {"taints": []}, "skipPhases": ["preflight", "addon/kube-proxy"],
              **({"patches": {"directory": PATCHES}} if is_patched else {})},
-            {"apiVersion": API, "kind": "ClusterConfiguration", "kubernetesVersion": self.version, **cluster}, KUBELET]))
+            {"apiVersion": API, "kind": "ClusterConfiguration", "kubernetesVersion": self.version, **cluster},
+            KUBELET]))
         self.run("kubeadm init --config /etc/init.yaml")
         self.kubectl("-n kube-system patch configmap coredns --patch-file /dev/stdin",
                      json.dumps({"data": {"Corefile": COREFILE}}))
