@@ -381,13 +381,14 @@ static uint64_t rescue_pause_ms(unsigned times) {
 
 static struct move move_to_rescue(const struct placement *p, const struct placement_view *view,
                                   const struct placement_place *leader) {
-    struct move move = {.is_forbidden = true};
+    struct move move = {0};
     for (size_t i = 0; i < p->place_count && p->shortfall_ms >= RESCUE_MS; i++) {
         const struct placement_place *place = &p->places[i];
+        if (!place->can_lead || count_served(place) <= count_served(leader))
+            continue;
         bool is_forbidden = !may_rescue(view, &view->members[i]);
-        bool is_preferable =
-            is_forbidden == move.is_forbidden ? serves_better(place, move.place) : !is_forbidden;
-        if (place->can_lead && count_served(place) > count_served(leader) && is_preferable)
+        if (!move.place ||
+            (is_forbidden == move.is_forbidden ? serves_better(place, move.place) : !is_forbidden))
             move = (struct move){.place = place, .is_forbidden = is_forbidden};
     }
     if (!move.place || PLANTED(no_rescue))

@@ -107,9 +107,13 @@ def the_leader_leaves_a_broken_link_unless_it_is_pinned(story):
     def cli(*words):
         return story.cli(*words, "-addr", leader.address, "-timeout", "60s")
 
+    def advised_command():
+        done = story.cli("doctor", "-addr", leader.address)  # waits its whole timeout for `away`
+        return re.search(r"`phalanx\s+(transfer-leader\s+\S+)`", done.out)
+
     expect(cli("leader", "pin", leader.name).status == 0)
     cluster.separate([leader], [away])
-    advice = wait_until(lambda: re.search(r"`phalanx\s+(transfer-leader\s+\S+)`", cli("doctor").out), 60, "advice")
+    advice = wait_until(advised_command, 60, "that doctor names the transfer")
     expect(cli(*advice[1].split()).status == 0)
     away.put("key", "after the advised transfer")
 

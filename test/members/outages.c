@@ -4,6 +4,7 @@
 #include "world.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #define ELECTION_MS 4000
 
@@ -73,6 +74,19 @@ static void cut_one_link(size_t count) {
         world_fail("the leader flaps: %" PRIu64 " moves for one cut link", world.move_count);
 }
 
+static void cut_one_link_of_a_pinned_leader(size_t count) {
+    struct node *leader = world_leader(), *member = pick_except(count, leader);
+    char pin[32];
+    snprintf(pin, sizeof pin, "pin n%zu", leader->number);
+    clients_set(PLACEMENT_SETTING, bytes_of_text(world_chance(50) ? pin : "off"));
+    break_link(leader, member, CUT);
+    world_elapse(ONE_CUT_MS);
+    if (world.move_count != 0 || leader->report.placement.unserved != member->identity.id)
+        world_fail("a pinned leader moves, or does not report the member that it cannot serve");
+    clients_set(PLACEMENT_SETTING, bytes_of_text("auto"));
+    expect_all_to_serve(ONE_CUT_MS);
+}
+
 static void break_all_but_a_hub(size_t voter_count, size_t count) {
     const struct node *hub = pick_except(voter_count, world_leader());
     uint64_t percent = world_between(20, 100);
@@ -116,6 +130,8 @@ void outages_run(void) {
     world_elapse(world_between(3000, 5000));
     if (world_chance(15))
         cut_one_link(count);
+    else if (world_chance(5))
+        cut_one_link_of_a_pinned_leader(count);
     else if (world_chance(95))
         break_all_but_a_hub(voter_count, count);
     else
