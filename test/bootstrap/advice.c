@@ -83,12 +83,15 @@ static void convert_again(struct world *w) {
     start_all(w);
 }
 
-static bool follow(struct world *w, const char *text) {
+static bool follow(struct world *w, struct machine *m, const char *text) {
+    const struct cluster *cluster = check_cluster(w, m->disk.cluster_id);
     const char *forced = strstr(text, FORCE_ADVICE);
     if (forced)
         advice_force(w, &w->machines[forced[-1] - 'a']);
     else if (strstr(text, "move everything but member/"))
         convert_again(w);
+    else if (strstr(text, "`phalanx member add") && cluster && cluster->leader)
+        m->is_invited = true;
     else if (strstr(text, "`phalanx recover"))
         recover_all(w);
     else
@@ -115,12 +118,12 @@ bool advice_follow(struct world *w) {
     char text[LIFECYCLE_TEXT_BYTES_MAX];
     size_t first = sim_random_below(&w->random, w->machine_count);
     for (size_t i = 0; i < w->machine_count; i++) {
-        const struct machine *m = &w->machines[(first + i) % w->machine_count];
+        struct machine *m = &w->machines[(first + i) % w->machine_count];
         if (!m->l)
             continue;
         lifecycle_waiting(m->l, text);
         LOG(w, "the operator reads at %s: %s", m->name, text);
-        if (follow(w, text))
+        if (follow(w, m, text))
             return true;
     }
     for (size_t i = 0; i < w->machine_count && !w->has_runbooks; i++)

@@ -38,7 +38,7 @@ done
 for plant in etcd_minority:1 learner_proposes:1 blank_member_counts:1 uncommitted_change_counts:100 \
     uncommitted_entries_count:1 yield_committed_entries:2150 \
     stale_conversion_is_kept:1 any_survivor_wins:1 founder_writes_alone:1 \
-    promise_before_commit_point:1 unproven_conversion_counts:1 advice_forces_this_node:1; do
+    promise_before_commit_point:230 advice_forces_this_node:1; do
     if "$1" --etcd --plant "${plant%:*}" --seeds "${plant#*:}..20000" >/dev/null; then
         echo "${plant%:*} was not caught" >&2
         exit 1

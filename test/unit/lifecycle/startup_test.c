@@ -46,6 +46,21 @@ static void etcd_can_start_again_until_the_first_promise(void **unused) {
     assert_false(node.directory.record.is_converting);
 }
 
+static void a_conversion_needs_the_member_folder_until_its_commit_point(void **unused) {
+    (void)unused;
+    for (int is_converting = 0; is_converting < 2; is_converting++) {
+        given_restored(restored(1, 1, 10));
+        node.directory = (struct node_directory){.record = {.fingerprint = 1,
+                                                            .etcd.id = SELF,
+                                                            .is_converting = is_converting},
+                                                 .member = NODE_MEMBER_ABSENT,
+                                                 .has_stores = true,
+                                                 .last_index = 10};
+        start();
+        assert_int_equal(status()->phase, is_converting ? LIFECYCLE_BLANK : LIFECYCLE_RESTORED);
+    }
+}
+
 static void an_ordinary_start_needs_no_disk_space_for_the_record(void **unused) {
     (void)unused;
     given_single_member_of_etcd();
@@ -59,6 +74,7 @@ int main(void) {
         TEST(a_deleted_member_folder_counts_only_with_new_names),
         TEST(an_old_deletion_does_not_bring_a_removed_member_back),
         TEST(etcd_can_start_again_until_the_first_promise),
+        TEST(a_conversion_needs_the_member_folder_until_its_commit_point),
         TEST(an_ordinary_start_needs_no_disk_space_for_the_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
