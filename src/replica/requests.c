@@ -101,7 +101,7 @@ enum status replica__propose(struct replica *r, const struct kv_request *wanted,
     struct kv_request proposed = *wanted;
     const struct kv_request *command = &proposed;
     bool is_roster = !request && wanted->operation == KV_SETTING; /* members may change if held */
-    if (r->writes != NODE_WRITES_OPEN && !(r->writes == NODE_WRITES_HELD && is_roster))
+    if (r->writes != NODE_WRITES_OPEN && !(r->writes != NODE_WRITES_SEALED && is_roster))
         return STATUS_BUSY;
     proposed.sweeps_little = sweeps_little(r);
     proposed.has_budget = gets_budget(r, wanted);
@@ -291,16 +291,24 @@ static void read_request(struct replica *r, struct replica_request *request) {
     ask_leader(r, request);
 }
 
+/* The successor of a sealed cluster may have changed any key or lease. Logins keep working, so that
+ * an operator can still read the old data with stale reads. */
+static bool needs_newest_data(const struct kv_request *request) {
+    return kv_request_is_write(request) || is_of_leader(request) ||
+           (!request->is_stale && (reads_keys(request) || request->operation == KV_LEASE_LIST));
+}
+
 void replica__request(struct replica *r, struct replica_request *request) {
     if (r->is_stopping)
         refuse(r, request, STATUS_UNAVAILABLE, "the server is stopping");
-    else if (r->writes == NODE_WRITES_SEALED && (kv_request_is_write(request->request) ||
-                                                 request->request->operation == KV_LEASE_RENEW))
+    else if (r->writes == NODE_WRITES_SEALED && needs_newest_data(request->request))
         refuse(r, request, STATUS_UNAVAILABLE, NODE_SEALED_TEXT);
     else if (replica__awaits_auth(r))
         enlist(r, &r->waiting, request);
     else if (kv_request_is_write(request->request))
         write_request(r, request);
+    else if (r->writes == NODE_WRITES_CHECKING && needs_newest_data(request->request))
+        enlist(r, &r->waiting, request);
     else
         read_request(r, request);
 }

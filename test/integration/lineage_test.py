@@ -2,9 +2,11 @@
 """An archive holds several clusters. Which of them an automatic restore continues, and which may write."""
 
 import shutil
+import time
 
 from support import expect, main, test
 from support.backup import KEY, OTHER_KEY, Archive, progress, wait_until_archived
+from support.keyed import launch
 from support.restores import (
     auto,
     expect_restored,
@@ -33,6 +35,7 @@ def a_drill_changes_nothing(story):
     production_id = write(production, "before")
     drill = restored_by_hand(story, archive, production_id)
     drill_id = write(drill, "drill")
+    began_at = int(time.time())
     write(production, "after")
     wait_for_finding(story, production, "PhalanxArchiveShared", drill_id, "critical")
     wait_for_finding(story, drill, "PhalanxArchiveShared", production_id, "critical")
@@ -42,6 +45,13 @@ def a_drill_changes_nothing(story):
     expect_restored([production], "after")
     wait_until_archived(production)
     expect(f"restored automatically from revision 3 of cluster {production_id}" in archive.run("list").out)
+    production.kill()
+    wait_for_finding(story, production.start(), "PhalanxRestored", "(revision 3)")
+    point_at = production.metric("phalanx_restore_point_timestamp_seconds")
+    expect(began_at <= point_at < production.metric("phalanx_restore_timestamp_seconds"), point_at)
+    doctor = story.cli("doctor", "-addr", production.address)
+    expect(time.strftime("%FT%TZ", time.gmtime(point_at)) in doctor.out, doctor)
+    production.wait_for_log("alert.*PhalanxRestored")
 
 
 def a_rollback_stays_rolled_back(story):
@@ -107,10 +117,10 @@ def old_volumes_that_return_are_sealed(story):
     newest_revision = node.status().revision
     lose(node)
     volume.rename(node.data_dir)
-    expect_sealed(story, node.start(), "old")
+    expect_sealed(story, launch(node), "old")
     node.kill()
     hidden = archive.path.rename(story.directory / "hidden")
-    expect_sealed(story, node.start(), "old", advice=["Keep its data"])
+    expect_sealed(story, launch(node), "old", advice=["Keep its data"])
     node.kill()
     hidden.rename(archive.path)
     expect(story.cli("recover", node.data_dir, "-data-dir", node.data_dir, **archive.settings).status == 0)

@@ -138,7 +138,8 @@ static struct examination examine(struct cli_caller *caller, size_t index, bool 
         *cluster_id = probe.status.cluster_id;
     const char *failure = health_probe_failure(HEALTH_PROBE_CLI, &probe.status);
     if (outcome.code != RPC_OK) {
-        health.end = cli_probe_exit(&outcome);
+        bool is_sealed = strstr(outcome.detail, NODE_SEALED_TEXT); /* a retry would not help */
+        health.end = is_sealed ? CLI_EXIT_ERROR : cli_probe_exit(&outcome);
         snprintf(health.problem, sizeof health.problem, "%s: %s%s", rpc_code_name(outcome.code),
                  outcome.detail, cli_caller_hint(&outcome));
     } else if (probe.has_status && probe.status.cluster_id != *cluster_id) {

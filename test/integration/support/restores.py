@@ -82,11 +82,12 @@ def expect_restored(nodes, value):
 
 def expect_sealed(story, node, value, advice=("--rejoin", "phalanx recover")):
     wait_for_finding(story, node, "PhalanxSealed", *advice)
-    try:
-        node.client().put("key", "stray")
-    except CallFailed as failure:
-        expect("sealed" in str(failure), failure)
-    else:
-        expect(False, "a sealed cluster has accepted a write")
-    expect(node.get("key").value == value.encode())
+    for request in (lambda: node.client().put("key", "stray"), lambda: node.client().get("key")):
+        try:
+            request()
+        except CallFailed as failure:
+            expect("sealed" in str(failure), failure)
+        else:
+            expect(False, "a sealed cluster has served a write or a linearizable read")
+    expect(node.client().get("key", stale=True).value == value.encode())
     expect(node.http("/ready")[0] == 503 and story.cli("health", "-addr", node.address).status == 1)
