@@ -1,8 +1,8 @@
 /* Findings about other clusters in the backup archive: seals, rivals and restore candidates. */
+#include "base/date.h"
 #include "findings/internal.h"
 
 #include <inttypes.h>
-#include <time.h>
 
 /* Outlasts a long weekend. The alert in deploy/alerts.yaml has the same limit. */
 #define RESTORED_SHOWN_MS (UINT64_C(5) * 24 * 3600 * 1000)
@@ -51,19 +51,15 @@ void findings__restore_at_risk(struct findings_look *look) {
 
 void findings__restored(struct findings_look *look) {
     const struct node_restore *restore = &look->view->status->lineage.restore;
-    time_t point_at = (time_t)(restore->point_at_ms / 1000);
-    char date[32] = "";
-    struct tm utc;
+    char date[DATE_TEXT_BYTES];
     if (restore->done_at_ms == 0 ||
         look->view->report->unix_ms > restore->done_at_ms + RESTORED_SHOWN_MS)
         return;
-    if (gmtime_r(&point_at, &utc))
-        (void)strftime(date, sizeof date, "%FT%TZ", &utc); /* it fits */
     findings__find(
         look, NULL, 0,
         "the cluster was restored automatically from its backup, to %s (revision %" PRId64
         "): any later writes were lost",
-        date, restore->revision);
+        date_print(date, restore->point_at_ms), restore->revision);
 }
 
 void findings__voters_missing(struct findings_look *look) {
