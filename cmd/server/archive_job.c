@@ -159,6 +159,9 @@ void archive_job_visit(struct archive_job *job, struct server *s, const struct n
     if (visit->written.cluster_id != 0)
         log_warn("sealing the cluster that is being restored",
                  log_hex("cluster_id", visit->written.cluster_id));
+    if (visit->withdrawn.cluster_id != 0)
+        log_every(60000, LOG_LEVEL_WARN, "withdrawing the seal of an automatic restore",
+                  log_hex("sealed_cluster_id", visit->withdrawn.cluster_id));
     job->visit = *visit;
     start_thread(job, s);
 }

@@ -145,10 +145,9 @@ static void explain_restore(const struct lifecycle *l, char *text) {
         break;
     case LIFECYCLE_HINDRANCE_STANDBY:
         SAY(text,
-            "an operator: this node is a second installation, and cluster " ID " is silent. That "
-            "cluster may only have lost access to its backup. If it has stopped for good, run "
-            "`phalanx backup failover $BACKUP_URL -cluster " ID "`: writes that it has not "
-            "uploaded are then lost",
+            "an operator: if cluster " ID " has stopped for good, run `phalanx backup failover "
+            "$BACKUP_URL -cluster " ID "`; writes that it has not uploaded are lost. This node is "
+            "a second installation, and that cluster may only have lost access to its backup",
             id, id);
         break;
     case LIFECYCLE_HINDRANCE_RESTORER:
