@@ -256,15 +256,6 @@ static void on_copy(void *context, const char *witness, bool is_running) {
     server__stop(context, LIFECYCLE_REASON_COPY);
 }
 
-/* A node that could join and receive all data may also seal the cluster. Before its replica runs,
- * this node does not know whether authentication is enabled. */
-static void on_succeeded(void *context, uint64_t cluster_id) {
-    struct server *s = context;
-    if (s->replica && !members_may_meet_strangers(s->members))
-        server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_SUCCESSOR_MET,
-                                                 .cluster_id = cluster_id});
-}
-
 struct peers_handlers server__peers_handlers(struct server *s) {
     return (struct peers_handlers){.context = s,
                                    .on_connected = on_connected,
@@ -279,7 +270,6 @@ struct peers_handlers server__peers_handlers(struct server *s) {
                                    .on_removed = on_removed,
                                    .on_wanted = on_wanted,
                                    .on_copy = on_copy,
-                                   .on_succeeded = on_succeeded,
                                    .on_rolled_back = on_rolled_back};
 }
 

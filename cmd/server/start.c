@@ -105,7 +105,6 @@ static enum status start_peers(struct server *s) {
             !s->profile.is_restored && (!s->settings->has_cluster || s->settings->joins_existing),
         .has_stored_label = s->has_stored_label,
         .profile = &s->profile,
-        .source = &lifecycle_status(s->lifecycle)->facts.source,
         .address = server__peer_address(s),
         .http_address = s->http_address,
         .region = s->settings->node_region,

@@ -110,7 +110,6 @@ static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e
     case LIFECYCLE_EVENT_STATE_INSTALLED: l->is_rebuilt |= e->written.is_done; break;
     case LIFECYCLE_EVENT_VISITED: lifecycle__visited(l, &e->survey); break;
     case LIFECYCLE_EVENT_BACKUP_REPLAYED: lifecycle__backup_replayed(l, &e->replay); break;
-    case LIFECYCLE_EVENT_SUCCESSOR_MET: l->check.survey_at_ms = 0; break;
     case LIFECYCLE_EVENT_STOP: lifecycle__stop(l, e->reason); break;
     case LIFECYCLE_EVENT_FAILED: lifecycle__fail(l, e->exit_status); break;
     case LIFECYCLE_EVENT_CLOSED: lifecycle__closed(l); break;

@@ -223,7 +223,6 @@ enum lifecycle_event_kind {
 
     LIFECYCLE_EVENT_VISITED,
     LIFECYCLE_EVENT_BACKUP_REPLAYED,
-    LIFECYCLE_EVENT_SUCCESSOR_MET, /* only prompts a survey of the archive */
 
     LIFECYCLE_EVENT_STOP,
     LIFECYCLE_EVENT_FAILED, /* startup, an action or the replica failed; the caller logged why */

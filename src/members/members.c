@@ -30,10 +30,6 @@ void members_set_auth(struct members *m, bool is_enabled) {
     m->is_guarded = is_enabled && !m->config.knows_nodes;
 }
 
-bool members_may_meet_strangers(const struct members *m) {
-    return m->is_guarded;
-}
-
 void members_change_done(void *members, struct replica_change *change) {
     struct members *m = members;
     if (change == &m->runner.change)

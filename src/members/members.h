@@ -75,9 +75,6 @@ void members_print_difference(const struct raft_configuration *before,
  * strangers': members receive all data. */
 void members_set_auth(struct members *m, bool is_enabled);
 
-/* Whether a node that is no member may be a stranger, who must have no say. */
-bool members_may_meet_strangers(const struct members *m);
-
 /* A node's ID in etcd's API; 0 for 0. */
 uint64_t members_etcd_id(struct members *m, raft_id identity);
 /* Whether MemberAdd added this node as a voter, and its promotion is not complete. Until the joint

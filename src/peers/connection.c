@@ -73,11 +73,6 @@ static enum rpc_refusal refusal_of(enum handshake_state state) {
     return RPC_REFUSAL_OTHER;
 }
 
-static uint64_t sealed_cluster_of(const struct peers *peers) {
-    const struct node_source *source = peers->config.source;
-    return source && source->seal != 0 && peers->self.cluster_id != 0 ? source->cluster_id : 0;
-}
-
 static void send_hello(struct peers_link *link, const struct handshake_hello *said) {
     const struct peers_config *config = &link->peers->config;
     struct rpc_hello hello = {
@@ -93,7 +88,6 @@ static void send_hello(struct peers_link *link, const struct handshake_hello *sa
         .is_asking = said->is_asking != 0,
         .last_index = said->last_index,
         .leader_nonce = said->leader_nonce,
-        .sealed_cluster_id = sealed_cluster_of(link->peers),
         .is_blank = said->cluster_id == 0,
         .refusal = refusal_of(link->handshake.state),
     };
@@ -342,8 +336,6 @@ static bool check_label(struct peers_link *link, const struct rpc_hello *hello) 
     struct peers *peers = link->peers;
     if (strcmp(hello->cluster_label, peers->label) == 0)
         return true;
-    if (hello->cluster_id != 0 && hello->cluster_id == sealed_cluster_of(peers))
-        return true; /* the handshake refuses it, with the proof that seals it */
     if (is_fellow_member(peers, hello)) {
         follow_label(peers, hello);
         return true;
@@ -391,27 +383,12 @@ static bool has_room_for(struct peers_link *link, const struct rpc_hello *hello,
     return false;
 }
 
-/* The successor refuses this cluster, and only that second hello carries its proof. */
-static void meet_successor(struct peers_link *link, const struct rpc_hello *hello,
-                           enum handshake_seal seal) {
-    const struct peers_handlers *handlers = &link->peers->config.handlers;
-    if (hello->answer == 0)
-        return;
-    end(link);
-    if (hello->answer == link->handshake.challenge && seal == HANDSHAKE_SEAL_RIGHT)
-        handlers->on_succeeded(handlers->context, hello->cluster_id);
-}
-
 static void take_hello(struct peers_link *link, const struct rpc_hello *hello,
                        enum handshake_seal seal) {
     if (hello->refusal != RPC_REFUSAL_NONE) {
         note_refusal(link->peers, hello->name, hello->refusal_text);
         log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "a peer refuses this node",
                   log_text("reason", hello->refusal_text), log_text("peer", hello->name));
-    }
-    if (hello->sealed_cluster_id != 0 && hello->sealed_cluster_id == link->peers->self.cluster_id) {
-        meet_successor(link, hello, seal);
-        return;
     }
     if (!check_label(link, hello) || !peers__check_long_names(link, hello) ||
         !has_room_for(link, hello, seal))

@@ -73,9 +73,6 @@ struct peers_handlers {
     /* A member knows that this data directory is a copy, and the process must end. `is_running`:
      * the original still runs; otherwise it has acknowledged more entries than this log holds. */
     void (*on_copy)(void *context, const char *witness, bool is_running);
-    /* A node says that its cluster was automatically restored from this one. It has proven that it
-     * knows GOSSIP_KEY, if there is one. */
-    void (*on_succeeded)(void *context, uint64_t cluster_id);
 };
 
 struct peers_config {
@@ -85,7 +82,6 @@ struct peers_config {
     const char *http_address;
     const char *region;
     const struct peers_profile *profile; /* borrowed; NULL: none is sent */
-    const struct node_source *source;    /* of this node's cluster; borrowed; NULL: none */
     const struct peers_target *targets;  /* copied */
     size_t target_count;                 /* up to MEMBERS_MAX */
     struct raft_configuration members;   /* the newest in the log; count 0: none */

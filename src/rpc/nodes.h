@@ -83,12 +83,11 @@ struct rpc_hello {
     char region[NAME_BYTES_MAX];
     bool is_blank;
     /* Nodes before 2.3 send none of these four, and no signature covers them. */
-    uint32_t objection;         /* to the receiver's start: enum handshake_objection */
-    bool is_asking;             /* the sender still waits for objections to its own start */
-    uint64_t last_index;        /* of the sender's log, when it started */
-    uint64_t leader_nonce;      /* of the start that has to accept the receiver first; 0: none */
-    uint64_t sealed_cluster_id; /* since 2.4, and not signed: the source of an automatic restore */
-    enum rpc_refusal refusal;   /* set: the sender ends the link after this */
+    uint32_t objection;       /* to the receiver's start: enum handshake_objection */
+    bool is_asking;           /* the sender still waits for objections to its own start */
+    uint64_t last_index;      /* of the sender's log, when it started */
+    uint64_t leader_nonce;    /* of the start that has to accept the receiver first; 0: none */
+    enum rpc_refusal refusal; /* set: the sender ends the link after this */
     char refusal_text[256];
 };
 

@@ -54,7 +54,6 @@ void rpc__map_hello(struct rpc__map *m, phalanx_v1_Hello *message, struct rpc_he
     RPC__MAP(Hello, is_asking, hello->is_asking);
     RPC__MAP(Hello, leader_nonce, hello->leader_nonce);
     RPC__MAP(Hello, last_index, hello->last_index);
-    RPC__MAP(Hello, sealed_cluster_id, hello->sealed_cluster_id);
     RPC__MAP_CHILD(Hello, start, rpc__map_start_pair, &hello->start);
     RPC__MAP_CHILD(Hello, remembered, rpc__map_start_pair, &hello->remembered);
     RPC__MAP_CHILD(Hello, proof, rpc__map_start_pair, &hello->proof);
