@@ -38,7 +38,8 @@ class Checkout:
     def add_files(self, architecture):
         for name in ("-9.8.7-linux-{}.tar.gz", "-9.8.7-symbols-{}.tar.gz", "_9.8.7_{}.deb", "-9.8.7-{}.cdx.json"):
             (self.root / f"build/release/phalanx{name.format(architecture)}").write_text(name)
-        shutil.make_archive(self.root / f"build/release/phalanx-9.8.7-linux-{architecture}", "gztar", self.root, "tools")
+        archive = self.root / f"build/release/phalanx-9.8.7-linux-{architecture}"
+        shutil.make_archive(archive, "gztar", self.root, "tools")
 
     def release(self, step, tag="v9.8.7"):
         environment = {"PATH": f"{self.root}/tools:{os.environ['PATH']}", "RELEASE_REGISTRY": "registry.invalid",

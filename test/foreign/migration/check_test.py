@@ -24,8 +24,8 @@ def a_store_that_outgrows_its_quota_is_refused_until_the_advice_is_followed(stor
     for number in range(180):
         put_batch(member, number)
     check = member.check(QUOTA, "--snapshot-count=7")
-    story.say(check.stdout)
-    expect(check.returncode == 2 and "18000 keys" in check.stdout and "--snapshot-count is ignored" in check.stderr, check)
+    expect(check.returncode == 2 and "18000 keys" in check.stdout, check)
+    expect("--snapshot-count is ignored" in check.stderr, check)
     expect([path.name for path in member.data_dir.iterdir()] == ["member"])
     member.stop()
     before = files_of(member.data_dir / "member")
