@@ -54,6 +54,22 @@ static void restarted_followers_take_over_while_they_are_silent(void **state) {
     }
 }
 
+static void a_silent_member_takes_over_only_after_an_unreachable_read_lease(void **state) {
+    (void)state;
+    struct net *net = given_leases(1);
+    net_node(net, 2)->silence_ms = 5000;
+    restart(net, 2);
+    net_elapse(net, 150);
+    net_isolate(net, 3);
+    assert_int_not_equal(net_readable(net, 3), 0);
+    assert_int_equal(net_transfer(net, 1, 2), STATUS_OK);
+    for (size_t ms = 0; ms < 1000 && net_leader(net) != 2; ms++)
+        net_elapse(net, 1);
+    assert_int_equal(net_leader(net), 2);
+    assert_int_equal(net_readable(net, 3), 0);
+    net_free(net);
+}
+
 /* Any member restarts at any moment, the leader too, and messages are late, lost or repeated. */
 static void no_lease_outlives_a_transfer_to_a_silent_member(void **state) {
     (void)state;
@@ -85,6 +101,7 @@ static void no_lease_outlives_a_transfer_to_a_silent_member(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(restarted_followers_take_over_while_they_are_silent),
+        cmocka_unit_test(a_silent_member_takes_over_only_after_an_unreachable_read_lease),
         cmocka_unit_test(no_lease_outlives_a_transfer_to_a_silent_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
