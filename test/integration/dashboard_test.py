@@ -211,7 +211,7 @@ def better(moves_in_ms):
 
 ADVICE = [
     ("lhr would save 145 ms per request. Leadership moves in 2\u00a0min\u00a00\u00a0s.", example()),
-    ("lhr would save 145 ms per request. The transfer waits until all members are reachable.",
+    ("lhr would save 145 ms per request. The transfer is blocked.",
      changed(placement__better=better(None))),
     ("", changed(placement__better=None)),
     ("", changed(leader_id="")),

@@ -3,7 +3,7 @@
 import { duration } from './format.js';
 
 function wayOf({ moves_in_ms: ms }) {
-  if (ms === null) return 'The transfer waits until all members are reachable.';
+  if (ms === null) return 'The transfer is blocked.';
   // A number stays with its unit.
   return ms > 0 ? `Leadership moves in ${duration(ms).replaceAll(' ', '\u00a0')}.` : 'Leadership is moving.';
 }
