@@ -201,7 +201,9 @@ static void note_leader(struct placement *p, const struct placement_view *view) 
     if (view->leader == 0 || view->leader == p->leader)
         return;
     p->returns = is_return(p, now, view->now_ms) ? p->returns + 1 : 0;
-    bool is_rescue = before && before->can_lead && p->shortfall_ms >= RESCUE_MS / 2;
+    /* A follower sees a flapping link at other moments than the leader that acted on it. */
+    bool is_rescue = before && before->can_lead &&
+                     (p->rescues > 0 ? before->shortfall_ms > 0 : p->shortfall_ms >= RESCUE_MS / 2);
     bool is_series = view->now_ms < p->changed_at_ms + RESCUE_SERIES_MS;
     p->rescues = is_rescue ? 1 + (is_series ? p->rescues : 0) : 0;
     p->shortfall_ms = 0;
