@@ -71,7 +71,7 @@ own    | src/gateway/**       | $common $rpc src/admission/*.h src/rpc/server/co
 own    | src/runtime/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/write_*.h src/watch/watch.h src/store/store.h src/runtime/** | the threads serve the replica and the stores
 own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/replica/start_inquiry.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
 own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
-own    | src/members/placement.* src/members/placement_cost.* src/members/distance.* | $common src/raft/raft.h src/members/autopilot.h src/members/distance.h src/members/placement*.h | likewise where the leader should be
+own    | src/members/placement.* src/members/placement_cost.* src/members/distance.* src/members/coverage.* | $common src/raft/raft.h src/members/coverage.h src/members/distance.h src/members/placement*.h | likewise where the leader should be
 own    | src/members/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/members/** | the members are changed through the replica
 own    | src/reads/**         | $common src/admission/*.h src/kv/pin.h src/kv/inspect.h src/replica/replica.h src/rpc/server/large_reply.h src/runtime/*.h src/reads/** | large reads go from the replica to rpc
 own    | src/snapshots/**     | $common src/raft/raft.h src/kv/kv.h src/etcd_data/checksum.h src/etcd_data/etcd_record.h src/etcd_data/bolt/writer.h src/replica/replica.h src/store/defragment.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
@@ -88,7 +88,7 @@ own    | cmd/phalanx/**       | $doors cmd/phalanx/**                 | a progra
 own    | test/unit/**         | **                                    |
 own    | test/admission/**    | src/base/*.h src/admission/admission.h | the simulation has a model of its own
 own    | test/fuzz/**         | **                                    |
-own    | test/sim/**          | src/** test/**                        | the simulator runs the real thing, inside as well
+own    | test/sim/** test/members/** | src/** test/**                        | the simulator runs the real thing, inside as well
 own    | test/bootstrap/duel.c | $doors src/bootstrap/internal.h test/** | an adversary tells messages apart
 own    | test/bench/**        | $doors src/rpc/transport/grpc_release.h cmd/** test/** | some benchmarks call gRPC directly
 own    | test/foreign/robustness/** | $doors src/kv/*.h               | it decodes commands, and wraps a function of kv
@@ -112,7 +112,7 @@ system | src/bootstrap/**     | $pure                                 | bootstra
 system | src/lifecycle/**     | $pure stdio.h                         | the lifecycle is pure: no clock, I/O, thread or socket
 system | src/health/**        | $pure stdio.h                         | health is pure: no clock, I/O, thread or socket
 system | src/admission/**     | $pure stdatomic.h pthread.h           | admission is pure but for its lock
-system | src/members/autopilot.* src/members/placement.* src/members/placement_cost.* src/members/distance.* | $pure      | the autopilot and the placement are pure
+system | src/members/autopilot.* src/members/placement.* src/members/placement_cost.* src/members/distance.* src/members/coverage.* | $pure      | the autopilot and the placement are pure
 system | src/findings/**      | $pure stdio.h inttypes.h              | findings are judged without a clock or a disk
 system | src/series/**        | $pure                                 | series are pure: no clock, I/O, thread or socket
 system | src/etcd_data/bolt/**          | $pure                                 | files are mapped by the caller

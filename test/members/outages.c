@@ -55,8 +55,13 @@ static struct node *pick_except(size_t count, const struct node *except) {
 static void expect_all_to_serve(uint64_t within_ms) {
     uint64_t broken_at_ms = clock_ms(), failed_at_ms = broken_at_ms;
     while (clock_ms() < failed_at_ms + SERVING_MS) {
-        world_elapse(1000);
+        uint64_t begun_at_ms = clock_ms();
+        raft_index committed = world_leader() ? world_leader()->status.commit_index : 0;
+        world_elapse(ELECTION_MS);
         FOR_EACH_NODE (node) {
+            /* It may still forward requests, but its watches and serializable reads are stale. */
+            if (node->replica && node->status.applied_index < committed)
+                node->failed_at_ms = begun_at_ms;
             if (node->failed_at_ms > broken_at_ms + within_ms)
                 world_fail("n%zu does not serve after %" PRIu64 " s", node->number,
                            within_ms / 1000);

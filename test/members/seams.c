@@ -2,6 +2,7 @@
  * and no node was restored. */
 #include "world.h"
 
+#include "members/internal.h"
 #include "os/logger.h"
 #include "version.h"
 
@@ -142,11 +143,11 @@ raft_id peers_find(const struct peers *peers, const char *name) {
 }
 
 size_t peers_outsiders(const struct peers *peers, raft_id *ids, size_t max) {
-    const struct node *node = (const struct node *)peers;
+    const struct raft_configuration *applied = &((const struct node *)peers)->members->settled;
     size_t count = 0;
     FOR_EACH_NODE (peer)
         if (count < max && peers_is_open(peers, peer->identity.id) &&
-            !raft_configuration_find(replica_configuration(node->replica), peer->identity.id))
+            !raft_configuration_find(applied, peer->identity.id))
             ids[count++] = peer->identity.id;
     return count;
 }
