@@ -42,7 +42,7 @@ def move_to_cert_manager(release):
     expect(put(release, f"--cacert {folder}/ca.pem --cert {folder}/shop.pem --key {folder}/shop.key").returncode == 0)
     expect(put(release, f"--cacert {folder}/ca.pem --user {release.login}").returncode != 0)
     release.run("helm test phalanx; kubectl exec phalanx-0 -- phalanx get hello -timeout 60s")
-    release.expect_refusal("", "certManager.enabled=true")
+    release.expect_refusal("--reset-values", "certManager.enabled=true")
     node.story.say("with cert-manager, clients need their certificate")
 
 
