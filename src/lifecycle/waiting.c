@@ -67,18 +67,22 @@ void lifecycle__explain_seal(const struct lifecycle *l, char text[static NODE_SE
 }
 
 static void explain_serving(const struct lifecycle *l, char *text) {
+    bool is_outside =
+        l->standing.is_empty ||
+        (l->standing.etcd.count > 0 && l->members.count == 0 && l->storing.kind != BOOTSTRAP_FOUND);
+    bool is_overdue =
+        is_outside && l->now_ms >= lifecycle__after(l, l->replica_at_ms, OUTSIDE_RETRIES);
     *text = '\0';
     if (l->status.lineage.is_sealed)
         SAY(text, "an operator: %s", l->status.lineage.seal_text);
     else if (lifecycle_writes(l, l->now_ms) == NODE_WRITES_CHECKING)
         SAY(text, "a check in BACKUP_URL that no automatic restore has replaced this cluster");
-    else if (lifecycle__awaits_voters(l) && !l->standing.is_empty)
+    else if (lifecycle__awaits_voters(l) && !l->standing.is_empty && !is_overdue)
         SAY(text,
             "a majority of etcd's voters to fetch the converted data, before it accepts writes");
-    else if (l->standing.is_empty && l->is_transferring)
+    else if (is_outside && l->is_transferring)
         SAY(text, "the cluster's data: it is receiving a snapshot from the leader");
-    else if (l->standing.is_empty &&
-             l->now_ms >= lifecycle__after(l, l->replica_at_ms, OUTSIDE_RETRIES))
+    else if (is_overdue)
         SAY(text,
             "a leader of cluster " ID " to add this node: run `phalanx member add %.64s`, then "
             "`phalanx member promote %.64s`%s",

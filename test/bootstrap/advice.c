@@ -83,15 +83,12 @@ static void convert_again(struct world *w) {
     start_all(w);
 }
 
-static bool follow(struct world *w, struct machine *m, const char *text) {
-    const struct cluster *cluster = check_cluster(w, m->disk.cluster_id);
+static bool follow(struct world *w, const char *text) {
     const char *forced = strstr(text, FORCE_ADVICE);
     if (forced)
         advice_force(w, &w->machines[forced[-1] - 'a']);
     else if (strstr(text, "move everything but member/"))
         convert_again(w);
-    else if (strstr(text, "`phalanx member add") && cluster && cluster->leader)
-        m->is_invited = true;
     else if (strstr(text, "`phalanx recover"))
         recover_all(w);
     else
@@ -114,7 +111,31 @@ static bool has_lost_its_majority(struct world *w, const struct machine *survivo
     return 2 * running <= voters;
 }
 
+/* A running cluster needs an operator only for a member whose place a newcomer has taken. */
+static bool add_displaced(struct world *w, const struct cluster *cluster) {
+    char text[LIFECYCLE_TEXT_BYTES_MAX];
+    if (!w->etcd || !cluster->leader || !etcd_has_newcomer(w, cluster) ||
+        lifecycle_writes(cluster->leader->l, w->now_ms) != NODE_WRITES_OPEN)
+        return false;
+    for (struct machine *m = w->machines; m < w->machines + w->machine_count; m++) {
+        if (!m->l || etcd_is_settled_in(w, m, cluster))
+            continue;
+        lifecycle_waiting(m->l, text);
+        m->is_invited = strstr(text, "`phalanx member add") != NULL;
+        if (strstr(text, "empty this data directory")) {
+            m->setup.name_count = 0;
+            machine_wipe(w, m);
+        }
+    }
+    return true;
+}
+
 bool advice_follow(struct world *w) {
+    for (size_t i = 0; i < w->cluster_count; i++)
+        if (add_displaced(w, &w->clusters[i]))
+            return true;
+    if (!w->needs_operator)
+        return false;
     char text[LIFECYCLE_TEXT_BYTES_MAX];
     size_t first = sim_random_below(&w->random, w->machine_count);
     for (size_t i = 0; i < w->machine_count; i++) {
@@ -123,7 +144,7 @@ bool advice_follow(struct world *w) {
             continue;
         lifecycle_waiting(m->l, text);
         LOG(w, "the operator reads at %s: %s", m->name, text);
-        if (follow(w, m, text))
+        if (follow(w, text))
             return true;
     }
     for (size_t i = 0; i < w->machine_count && !w->has_runbooks; i++)

@@ -65,6 +65,8 @@ void etcd_check_writes(struct world *w, const struct cluster *cluster, size_t vo
 /* The machine has every write of etcd that a running machine has. */
 void etcd_check_forced(struct world *w, const struct machine *chosen);
 void etcd_check_superseded(struct world *w, const struct machine *m);
+/* Whether a node without data of etcd has joined, and may have taken the last place. */
+bool etcd_has_newcomer(struct world *w, const struct cluster *cluster);
 bool etcd_is_settled_in(struct world *w, const struct machine *m, const struct cluster *cluster);
 
 #endif

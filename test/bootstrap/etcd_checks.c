@@ -73,6 +73,15 @@ static bool is_full_of_others(const struct cluster *cluster) {
            cluster->configuration.count >= node_conversion_count(etcd, NODE_ETCD_MEMBER);
 }
 
+bool etcd_has_newcomer(struct world *w, const struct cluster *cluster) {
+    for (size_t i = 0; i < cluster->configuration.count; i++) {
+        const struct machine *m = machine_of(w, cluster->configuration.members[i].id);
+        if (m && m->disk.files.record.etcd.id == 0)
+            return true;
+    }
+    return false;
+}
+
 bool etcd_is_settled_in(struct world *w, const struct machine *m, const struct cluster *cluster) {
     unsigned roles = node_conversion_roles(&cluster->base.etcd, etcd_id_of(w, m));
     raft_id id = machine_identity(w, m)->id;
@@ -84,6 +93,8 @@ bool etcd_is_settled_in(struct world *w, const struct machine *m, const struct c
         return true;
     if (raft_configuration_find(&cluster->first, id))
         return lifecycle_status(m->l)->phase == LIFECYCLE_SERVING;
+    if (member && etcd_has_newcomer(w, cluster)) /* the operator may have added it */
+        return true;
     if (!member)
         return !(roles & NODE_ETCD_MEMBER) || is_full_of_others(cluster);
     return (roles & NODE_ETCD_MEMBER) &&

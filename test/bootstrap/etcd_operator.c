@@ -126,18 +126,14 @@ void etcd_go_on(struct world *w) {
     run_etcd(w, 60);
 }
 
-/* It is lost after a promise, or its last member change would cost etcd its majority too,
- * or removes a voter without data, which may join and take another's place. */
+/* It is lost after a promise, or its last member change would cost etcd its majority too. */
 static bool may_block(struct world *w, const struct machine *m, unsigned converted) {
     const struct etcd_log *log = &node_of(w, m)->log;
     unsigned voters = log->entries[log->last].voters;
     if (m->is_lost)
         return m->disk.files.has_guard;
-    const struct etcd_log *committed = &w->etcd->committed;
-    unsigned removed = committed->entries[committed->last].voters & ~voters;
-    return log->last > committed->last &&
-           (2 * __builtin_popcount(voters & converted) <= __builtin_popcount(voters) ||
-            (removed & ~converted) != 0);
+    return log->last > w->etcd->committed.last &&
+           2 * __builtin_popcount(voters & converted) <= __builtin_popcount(voters);
 }
 
 void etcd_end(struct world *w) {

@@ -149,7 +149,7 @@ static void run(struct world *w) {
         }
         if (w->now_ms > w->faults_end_ms + TIME_LIMIT_RETRIES * w->retry_ms) {
             w->faults_end_ms = w->now_ms;
-            if (w->needs_operator && advice_left-- > 0 && advice_follow(w))
+            if (advice_left-- > 0 && advice_follow(w))
                 continue;
             world_tell_who_waits(w);
             verdict_fail(&w->verdict, "no cluster of all within %d retries", TIME_LIMIT_RETRIES);
