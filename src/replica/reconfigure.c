@@ -37,9 +37,10 @@ bool replica__is_heard(const struct replica *r, raft_id id) {
            peer.acked_ms + r->config.raft.election_timeout_ms >= r->now_ms;
 }
 
+/* Even if its connection broke earlier: a follower that restarts sends other followers nothing. */
 static bool is_awaited(const struct replica *r, raft_id id) {
     struct raft_peer_status peer;
-    return !replica__peer_is_gone(r, id) && raft_peer_status(r->raft, id, &peer) && peer.is_awaited;
+    return raft_peer_status(r->raft, id, &peer) && peer.is_awaited;
 }
 
 /* A new leader knows nothing of its members until they respond in its term. So a change that it
