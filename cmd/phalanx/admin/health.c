@@ -73,6 +73,8 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
         rpc_client_kv(client, &get, timeout_ms, &response, ret_outcome);
     if (is_denied(ret_outcome))
         ret_outcome->code = RPC_OK;
+    if (ret_outcome->code == RPC_UNAVAILABLE && strstr(ret_outcome->detail, NODE_SEALED_TEXT))
+        ret_outcome->code = RPC_FAILED_PRECONDITION; /* a retry would not help */
     struct cli_probe *probe = context;
     probe->is_status_only = true; /* the member may have joined while the read waited */
     if (ret_outcome->code == RPC_OK && probe->has_status)
@@ -138,7 +140,7 @@ static struct examination examine(struct cli_caller *caller, size_t index, bool 
         *cluster_id = probe.status.cluster_id;
     const char *failure = health_probe_failure(HEALTH_PROBE_CLI, &probe.status);
     if (outcome.code != RPC_OK) {
-        bool is_sealed = strstr(outcome.detail, NODE_SEALED_TEXT); /* a retry would not help */
+        bool is_sealed = strstr(outcome.detail, NODE_SEALED_TEXT);
         health.end = is_sealed ? CLI_EXIT_ERROR : cli_probe_exit(&outcome);
         snprintf(health.problem, sizeof health.problem, "%s: %s%s", rpc_code_name(outcome.code),
                  outcome.detail, cli_caller_hint(&outcome));
