@@ -110,6 +110,7 @@ static void note_health(struct placement *p, const struct placement_view *view) 
         uint64_t up_ms = view->members[i].digest.uptime_ms;
         uint64_t started_at_ms = up_ms < view->now_ms ? view->now_ms - up_ms : 0;
         place->is_slow = is_slow(place, leader);
+        place->is_old = strverscmp(view->members[i].digest.version, "2.5") < 0;
         place->can_lead = !stays_behind(place, &view->members[i]) && count_served(place) > 0 &&
                           !view->members[i].digest.disk_is_full;
         bool serves_fewer =
@@ -359,21 +360,24 @@ static void note_shortfalls(struct placement *p, const struct placement_view *vi
 }
 
 /* A leader before 2.5 would return to a pinned or held place at once. */
-static bool may_rescue(const struct placement_view *view, const struct node_member *member) {
+static bool may_rescue(const struct placement_view *view, const struct node_member *member,
+                       bool is_old) {
     struct placement_view policy = *view;
     policy.held = 0;
-    if (view->wish->mode == PLACEMENT_OFF ||
-        (is_leader_pinned(view) && strverscmp(member->digest.version, "2.5") < 0))
+    if (view->wish->mode == PLACEMENT_OFF || (is_leader_pinned(view) && is_old))
         return false;
     return !is_leader_pinned(&policy) || rank_of(&policy, member) != SIZE_MAX;
 }
 
-/* By the members that it serves, then by how stable its links were, then by cost. */
+/* By the members that it serves, then by how stable its links were, then by whether it would keep
+ * the leadership, then by cost. */
 static bool serves_better(const struct placement_place *a, const struct placement_place *b) {
     if (count_served(a) != count_served(b))
         return count_served(a) > count_served(b);
     if (a->shortfall_ms / RESCUE_MS != b->shortfall_ms / RESCUE_MS)
         return a->shortfall_ms < b->shortfall_ms;
+    if ((a->is_old || a->is_slow) != (b->is_old || b->is_slow))
+        return b->is_old || b->is_slow;
     return a->costs_us[0] < b->costs_us[0];
 }
 
@@ -388,7 +392,7 @@ static struct move move_to_rescue(const struct placement *p, const struct placem
         const struct placement_place *place = &p->places[i];
         if (!place->can_lead || count_served(place) <= count_served(leader))
             continue;
-        bool is_forbidden = !may_rescue(view, &view->members[i]);
+        bool is_forbidden = !may_rescue(view, &view->members[i], place->is_old);
         if (!move.place ||
             (is_forbidden == move.is_forbidden ? serves_better(place, move.place) : !is_forbidden))
             move = (struct move){.place = place, .is_forbidden = is_forbidden};
