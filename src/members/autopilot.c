@@ -221,6 +221,9 @@ static struct autopilot_change let_in(struct autopilot *a, const struct autopilo
 static struct autopilot_change fill_place(struct autopilot *a, const struct autopilot_view *view,
                                           const struct raft_member *place) {
     struct invitation invitation;
+    if (place->id == view->own_place)
+        return (struct autopilot_change){AUTOPILOT_REMOVE, .member = place->id,
+                                         .name = place->name};
     const struct autopilot_node *node =
         invitation_read(place->name, &invitation) ? guest(view, place->id) : NULL;
     const struct raft_member *former = node ? former_guest(view, node) : NULL;

@@ -64,6 +64,7 @@ struct autopilot_node {
 struct autopilot_view {
     uint64_t now_ms;
     raft_id self;
+    raft_id own_place; /* its placeholder, if it was elected before that was removed; or 0 */
     const struct raft_configuration *members; /* the newest */
     const struct autopilot_node *nodes; /* the other members, and connected nodes that are none */
     size_t node_count;

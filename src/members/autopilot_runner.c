@@ -238,6 +238,7 @@ static void look(struct members *m) {
                                   .nodes = nodes,
                                   .is_guarded = m->is_guarded,
                                   .restored_voters = m->config.lineage->voters_expected};
+    view.own_place = members__place(m, view.self);
     view.node_count = see_nodes(m, nodes);
     struct autopilot_change wanted = autopilot_look(&m->runner.pilot, &view);
     if (m->is_guarded && wanted.kind == AUTOPILOT_NOTHING &&
