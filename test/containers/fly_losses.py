@@ -2,6 +2,7 @@
 
 import json
 import re
+import threading
 import time
 
 import manual
@@ -89,6 +90,16 @@ def drill(operator):
     host.docker("kill", host.container)
 
 
+def keep_beating(operator, old_id, seen):
+    """Writes the heartbeats of an old app that runs until the new machines have seen it."""
+    objects = operator.flyctl.bucket.objects
+    [heartbeat] = [name for name in objects if name.endswith(f"{old_id}/heartbeat")]
+    while not any(one.state == "started" and "second installation" in one.log() for one in operator.app.machines):
+        objects[heartbeat] += b"."
+        time.sleep(3)
+    seen.set()
+
+
 def fly_restore(story):
     """All five machines are lost twice, the second time with their app."""
     operator = Operator(story, "planet")
@@ -108,13 +119,16 @@ def fly_restore(story):
     drill(operator)
     write_and_archive(operator, written, "third")
 
-    story.say("the app is lost")
+    story.say("the app is lost, after its replacement has seen it run")
+    old_id, seen = cluster_id(operator), threading.Event()
     operator.destroy(*app.machines)
     app.reset("planet")
     done = operator.attempt("deploy/fly.sh planet --backup bucket")
     expect(done.returncode == 1 and "--restore" in done.stderr and not app.machines, done)
     app.reset("moon")
     [restore] = manual.commands("Restore into a new app", NEW="moon", APP="planet")
+    threading.Thread(target=keep_beating, args=(operator, old_id, seen), daemon=True).start()
     operator.run(restore.replace("~/.config", str(story.directory)))
+    expect(seen.is_set())
     expect(app.secrets["CLUSTER_KEY"] == secrets["CLUSTER_KEY"] == operator.key())
     expect_only(operator, written)

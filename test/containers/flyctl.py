@@ -89,6 +89,7 @@ class Flyctl:
         self.configured_app = tomllib.loads((ROOT / "fly.toml").read_text())["app"]
         self.has_agreed_to_terms = True
         self.images = set()  # that were pushed
+        self.bucket = None
         self.restarts = []  # of running machines, by deploys and secrets
         flyctl = self
 
@@ -157,7 +158,8 @@ class Flyctl:
                 "To agree, the --yes flag must be specified when not running interactively")
         require("BUCKET_NAME" not in self.app.secrets, "A Tigris bucket already exists for this app")
         require(given.name == "bucket", "the mock serves only a bucket named bucket")
-        port = PrivateBucket(self.app.story).server_port
+        self.bucket = PrivateBucket(self.app.story)
+        port = self.bucket.server_port
         self.app.secrets.update(BUCKET_NAME=given.name, AWS_REGION="auto", AWS_ACCESS_KEY_ID="tid_mock",
                                 AWS_SECRET_ACCESS_KEY=SECRET, AWS_ENDPOINT_URL_S3=f"http://[{TEST_ADDRESS}]:{port}")
         self._restart_one_by_one(self.app.machines)
