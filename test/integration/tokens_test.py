@@ -1,14 +1,21 @@
 #!/usr/bin/env python3
 """A token is valid at every member, even a lagging one, and expires when no member sees it in use."""
 
+import queue
 import subprocess
 import time
 
 from support import expect, main, test
+from support.client import Client
 from support.cluster import STEADY
 from support.scene import ask, enable, login
 from support.shell import OK, Shell, run
 from support.story import patient, wait_until
+from support.tls import Authority
+
+import grpc
+
+WATCH = 'Watch/Watch create_request:{key:"k"}'
 
 
 @test
@@ -43,7 +50,7 @@ def expect_new_tokens_at_a_lagging_member(story, **settings):
     leader = cluster.wait_until_all_follow()
     late = cluster.others(leader)[0]
     first, lagging = leader.client(), late.client()
-    cluster.slow(200, [late])
+    cluster.links.slow([leader.name], [late.name], 200)
 
     def expect_ok(client, token, *steps):
         for step in steps:
@@ -61,6 +68,11 @@ def expect_new_tokens_at_a_lagging_member(story, **settings):
     ann = login(first, "ann", "a")
     expect_ok(lagging, ann, "Maintenance/Status")
     if not settings:  # a change of roles ends a JSON Web Token
+        expect_ok(first, root, 'Auth/RoleAdd name:"reader"', 'Auth/UserGrantRole user:"ann" role:"reader"')
+        expect("permission denied" in ask(lagging, WATCH, token=ann))
+        expect_ok(first, root, 'Auth/RoleGrantPermission name:"reader" perm:{key:"k"}')
+        said = ask(lagging, WATCH, token=ann)
+        expect("created" in said and "canceled" not in said, said)
         expect("permission denied" in ask(lagging, "Maintenance/Snapshot", token=ann))
         expect_ok(first, root, 'Auth/UserGrantRole user:"ann" role:"root"')
         expect("blob" in ask(lagging, "Maintenance/Snapshot", token=ann))
@@ -76,6 +88,30 @@ def a_lagging_member_accepts_new_web_tokens(story):
     key = story.directory / "jwt.key"
     subprocess.run(["openssl", "genpkey", "-algorithm", "ed25519", "-out", key], check=True)
     expect_new_tokens_at_a_lagging_member(story, JWT_KEY=key)
+
+
+@test
+def a_stream_with_a_certificate_gets_a_retryable_error_when_authentication_is_enabled(story):
+    authority = Authority(story.directory, "ours")
+    node, root = authority.issue("node", "DNS:phalanx.test"), authority.issue("root")
+    server = story.server(BCRYPT_COST=4, **node.settings())
+    server.launch()
+    wait_until(server.is_serving, 60, "that it serves")
+    credentials = grpc.ssl_channel_credentials(*(path.read_bytes() for path in (root.ca, root.key, root.cert)))
+    client = Client(server.address, credentials, "phalanx.test")
+    requests = queue.Queue()
+    streams = [client.channel.stream_stream(f"/etcdserverpb.{method}")(iter(requests.get, None), timeout=patient(20))
+               for method in ("Watch/Watch", "Lease/LeaseKeepAlive")]
+    for stream in streams:
+        stream.initial_metadata()
+    enable(client)
+    for stream in streams:
+        expect(stream.code() == grpc.StatusCode.UNAVAILABLE, stream.code())
+    for _ in streams:
+        requests.put(None)
+    said = ask(client, WATCH)
+    expect("created" in said and "canceled" not in said, said)
+    client.close()
 
 
 if __name__ == "__main__":

@@ -91,6 +91,11 @@ static bool may_catch_up(const struct rpc_call *call) {
            !(rpc__is_leaderless(server) && rpc__has_auth(server));
 }
 
+static void catch_up(struct rpc_call *call, rpc__on_answer *on_done) {
+    call->has_caught_up = true;
+    rpc__catch_up(call->queue, call->route->service, call->deadline, on_done, call);
+}
+
 static void begin_again(void *call, const struct rpc__answer *answer) {
     (void)answer; /* if this node could not catch up, it decides by what it knows */
     rpc__call_begin(call);
@@ -113,7 +118,7 @@ static bool find_caller(struct rpc_call *call, const struct claims *claims) {
     login.may_be_newer = false;
     enum status status = identify(call, claims, &login);
     if (login.may_be_newer && may_catch_up(call)) {
-        rpc__catch_up(call, login.caller.user.len > 0 ? begin_again : begin_if_caught_up);
+        catch_up(call, login.caller.user.len > 0 ? begin_again : begin_if_caught_up);
         return false;
     }
     bool has_ended = status == STATUS_INVALID && (call->method->flags & RPC__REPORTS_ENDED_LOGIN);
@@ -153,7 +158,7 @@ static void on_verdict(void *asker, const struct rpc__answer *answer) {
              call->users_version != atomic_load(&call->queue->server->users_version))
         rpc__call_begin(call); /* retry: the users changed after the caller was identified */
     else if (answer->code == GRPC_STATUS_PERMISSION_DENIED && may_catch_up(call))
-        rpc__catch_up(call, begin_again);
+        catch_up(call, begin_again);
     else
         rpc__call_refuse(call, answer->code, answer->detail);
 }

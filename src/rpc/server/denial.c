@@ -39,14 +39,19 @@ void rpc__denial_add_trailer(grpc_op *op, const struct rpc__caller *caller) {
                         .value = grpc_slice_from_copied_buffer(text, w.len)};
 }
 
-void rpc__denial_excuse_lag(struct rpc_call *call) {
+bool rpc__has_unread_certificate(const struct rpc_call *call) {
     uint8_t name[KEY_BYTES_MAX];
+    bool is_of_stream = call->on_answer != NULL; /* the stream has checked the name */
+    return call->has_unread_certificate &&
+           (is_of_stream || rpc__call_certificate_name(call, name, sizeof name) > 0);
+}
+
+void rpc__denial_excuse_lag(struct rpc_call *call) {
     if (!call->has_unread_certificate || call->answer.detail == NULL)
         return;
     struct rpc__error no_login =
         rpc__api(call)->error_of(call->method, STATUS_INVALID, KV_PROBLEM_NO_LOGIN, NULL);
-    if (strcmp(call->answer.detail, no_login.detail) == 0 &&
-        rpc__call_certificate_name(call, name, sizeof name) > 0)
+    if (strcmp(call->answer.detail, no_login.detail) == 0 && rpc__has_unread_certificate(call))
         call->answer = (struct rpc__answer){.code = GRPC_STATUS_UNAVAILABLE,
                                             .detail = RPC__USERS_LAG_TEXT,
                                             .is_not_applied = true};

@@ -13,6 +13,10 @@ void rpc__denial_add_trailer(grpc_op *op, const struct rpc__caller *caller);
 
 #define RPC__USERS_LAG_TEXT "this member has not caught up with a change of users: try again"
 
+/* Whether the client's certificate names a user, which was ignored because authentication was
+ * disabled when the call or its stream began. */
+bool rpc__has_unread_certificate(const struct rpc_call *call);
+
 /* A member that has not applied `auth enable` yet takes no user from a certificate. If the call
  * then fails for lack of a user, this makes its response one that clients retry. Queue's thread. */
 void rpc__denial_excuse_lag(struct rpc_call *call);

@@ -76,14 +76,13 @@ void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
 }
 
 /* A linearizable read that needs no permission. It counts as forwarded, so that it stays here. */
-void rpc__catch_up(struct rpc_call *call, rpc__on_answer *on_done) {
-    struct rpc__route *route = route_of(call->queue->server, call->route->service);
-    struct rpc_call *read =
-        rpc__call_inside(call->queue, route, NULL, grpc_empty_slice(), on_done, call);
-    call->has_caught_up = true;
+void rpc__catch_up(struct rpc__queue *queue, const struct rpc_service *service,
+                   gpr_timespec deadline, rpc__on_answer *on_done, void *asker) {
+    struct rpc_call *read = rpc__call_inside(queue, route_of(queue->server, service), NULL,
+                                             grpc_empty_slice(), on_done, asker);
     read->request = (struct kv_request){.operation = KV_AUTH_READ, .auth.read = KV_AUTH_STATUS};
     read->is_forwarded = true;
-    read->deadline = call->deadline;
+    read->deadline = deadline;
     rpc__receive_part(read, 0);
     if (!rpc__refuse_if_crowded(read))
         rpc__kv_hand_over(read);

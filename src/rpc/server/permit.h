@@ -11,9 +11,10 @@ void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
                     struct rpc__caller *caller, enum kv_right right, const struct kv_span *span,
                     rpc__on_answer *on_verdict, void *asker);
 
-/* Calls `on_done` with `call` once this node has applied every change of users that was
- * acknowledged before, or with an error if it cannot do so in time. Queue's thread. */
-void rpc__catch_up(struct rpc_call *call, rpc__on_answer *on_done);
+/* Calls `on_done` once this node has applied every change of users that was acknowledged before,
+ * or with an error if it cannot do so in time. Queue's thread. */
+void rpc__catch_up(struct rpc__queue *queue, const struct rpc_service *service,
+                   gpr_timespec deadline, rpc__on_answer *on_done, void *asker);
 
 /* Every service has a route for these requests, so that they fail with its errors. */
 extern const struct rpc__method rpc__permit_method;

@@ -3,6 +3,7 @@
 #include "os/clock.h"
 #include "rpc/server/audit.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/denial.h"
 #include "rpc/server/finish.h"
 #include "rpc/server/send.h"
 #include "rpc/server/use.h"
@@ -41,6 +42,7 @@ struct rpc_call *rpc__stream_call(struct rpc__stream *stream, struct rpc__route 
     struct rpc_call *call =
         rpc__call_inside(stream->queue, route, stream->caller, message, on_answer, asker);
     call->client = stream->client;
+    call->has_unread_certificate = stream->has_unread_certificate;
     admission_reservation_init(&call->own_memory, stream->admission, ADMISSION_CALLS, call->client);
     admission_resize(&call->own_memory, sizeof *call + stream->server->user_bytes);
     rpc__stream_ref(stream);
@@ -61,6 +63,7 @@ void rpc__stream_count_watch(struct rpc__stream *stream, enum watch_answer_kind 
 
 static void identify(struct rpc__stream *stream, const struct rpc_call *call) {
     stream->caller = rpc__caller_ref(call->caller);
+    stream->has_unread_certificate = rpc__has_unread_certificate(call);
     stream->origin = (struct rpc__origin){.identity = rpc__identity_of(call),
                                           .via = call->endpoint->is_in_process ? "http" : "grpc",
                                           .grpc = call->grpc,
@@ -147,6 +150,10 @@ static void come_down(struct rpc__stream *stream) {
 
 void rpc__stream_tell_users_changed(struct rpc__stream *stream) {
     uint64_t version = atomic_load(&stream->server->users_version);
+    if (stream->has_unread_certificate && rpc__has_auth(stream->server) &&
+        !rpc__stream_is_ending(stream))
+        rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE,
+                        "authentication was enabled: open the stream again");
     if (stream->kind->on_users_changed == NULL || stream->told_version == version)
         return;
     stream->told_version = version;

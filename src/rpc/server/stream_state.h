@@ -40,6 +40,7 @@ struct rpc__stream {
     bool has_sent_end;
     bool was_cancelled;
     bool is_closed;
+    bool has_unread_certificate;
     bool is_handled;       /* an event handler is running, and will do pending work */
     bool needs_leader;     /* the client requires a leader */
     uint64_t told_version; /* users_version at the last on_users_changed() */

@@ -2,6 +2,7 @@
 
 #include "os/clock.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/denial.h"
 #include "rpc/server/in_process.h"
 #include "rpc/server/permit.h"
 #include "rpc/server/send.h"
@@ -128,12 +129,14 @@ void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
 
 void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api) {
     bool is_http = rpc__call_agent_is(call, RPC_JSON_USER_AGENT);
+    bool is_early =
+        rpc__has_unread_certificate(call) ||
+        (!rpc__has_auth(call->queue->server) && !rpc__is_open_to_all(call->queue->server));
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
     if (stream == NULL)
         return;
     struct rpc_watch *watch = rpc__stream_user(stream);
-    watch->is_early = !rpc__has_auth(rpc__stream_server(stream)) &&
-                      !rpc__is_open_to_all(rpc__stream_server(stream));
+    watch->is_early = is_early;
     watch->is_http = is_http;
     rpc__watch_begin(watch, stream, api);
     receive_next(watch);
@@ -174,6 +177,7 @@ void rpc_watch_freed(struct rpc_watch *watch, size_t bytes) {
 struct wish {
     struct rpc_watch *watch;
     struct watch_wish wish;
+    bool has_caught_up;
     uint8_t span[];
 };
 
@@ -215,12 +219,46 @@ static void take_verdict(const struct wish *wish, const struct rpc__answer *answ
     receive_next(watch);
 }
 
-static void on_verdict(void *asker, const struct rpc__answer *answer) {
-    struct wish *wish = asker;
-    if (!wish->watch->is_over)
-        take_verdict(wish, answer);
+static void wish_free(struct wish *wish) {
     rpc__stream_unref(wish->watch->stream);
     free(wish);
+}
+
+static void ask(struct wish *wish);
+
+static void on_caught_up(void *asker, const struct rpc__answer *answer) {
+    (void)answer; /* if this node could not catch up, it decides by what it knows */
+    struct wish *wish = asker;
+    wish->has_caught_up = true;
+    if (wish->watch->is_over)
+        wish_free(wish);
+    else
+        ask(wish);
+}
+
+/* This node may not have applied a grant yet, so it catches up before it denies a watch. */
+static void on_verdict(void *asker, const struct rpc__answer *answer) {
+    struct wish *wish = asker;
+    struct rpc__stream *stream = wish->watch->stream;
+    if (wish->watch->is_over) {
+        wish_free(wish);
+    } else if (answer->code == GRPC_STATUS_PERMISSION_DENIED && !wish->has_caught_up &&
+               !rpc__is_leaderless(rpc__stream_server(stream))) {
+        rpc__catch_up(rpc__stream_queue(stream), rpc__stream_route(stream)->service,
+                      gpr_inf_future(GPR_CLOCK_MONOTONIC), on_caught_up, wish);
+    } else {
+        take_verdict(wish, answer);
+        wish_free(wish);
+    }
+}
+
+static void ask(struct wish *wish) {
+    struct rpc_watch *watch = wish->watch;
+    struct kv_span span = wish->wish.span;
+    if (span.key.len == 0)
+        span.key = kv_smallest_key();
+    rpc__ask_right(rpc__stream_queue(watch->stream), rpc__stream_route(watch->stream)->service,
+                   watch->caller, KV_RIGHT_READ, &span, on_verdict, wish);
 }
 
 static struct bytes copy(struct bytes from, uint8_t *to) {
@@ -241,12 +279,10 @@ void rpc__watch_create(struct rpc_watch *watch, const struct watch_wish *wish) {
     asked->wish = *wish;
     asked->wish.span.key = copy(span.key, asked->span);
     asked->wish.span.end = copy(span.end, asked->span + span.key.len);
-    if (span.key.len == 0)
-        span.key = kv_smallest_key();
+    asked->has_caught_up = false;
     watch->is_asking = true;
     rpc__stream_ref(watch->stream);
-    rpc__ask_right(rpc__stream_queue(watch->stream), rpc__stream_route(watch->stream)->service,
-                   watch->caller, KV_RIGHT_READ, &span, on_verdict, asked);
+    ask(asked);
 }
 
 /* ---- Answers --------------------------------------------------------------------------------- */

@@ -181,7 +181,7 @@ class Cluster(Group):
         self.separate(nodes, self.others(*nodes))
 
     def slow(self, milliseconds, nodes=None):
-        """Whatever goes between these and others."""
+        """Delays what these nodes send, but not what they receive."""
         nodes = nodes or list(self)
         self.links.slow(names_of(nodes), list(self.nodes), milliseconds)
 
