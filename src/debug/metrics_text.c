@@ -67,11 +67,6 @@ static void put_use(struct text_writer *w, const struct process_use *use) {
                    use->start_unix_ms);
 }
 
-static void put_backup(struct text_writer *w, const struct node_report *report) {
-    debug__gauge(w, "phalanx_backup_failing", "1 while this node's backup has an error.",
-                 report->backup.problem[0] != '\0');
-}
-
 static void put_process(struct text_writer *w, const struct debug_view *view) {
     put_build(w, view);
     put_node(w, view);
@@ -80,7 +75,8 @@ static void put_process(struct text_writer *w, const struct debug_view *view) {
                    view->status.uptime_ms + view->status.age_ms);
     debug__seconds(w, "phalanx_clock_seconds", "The node's wall clock, in Unix time.",
                    view->report.unix_ms + view->status.age_ms);
-    put_backup(w, &view->report);
+    debug__gauge(w, "phalanx_backup_failing", "1 while this node's backup has an error.",
+                 view->report.backup.problem[0] != '\0');
     debug__gauge(w, "phalanx_ready", "1 while the node is ready to serve.",
                  health_passes(HEALTH_PROBE_READY, &view->status));
 }

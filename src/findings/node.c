@@ -165,12 +165,15 @@ void findings__one_way(struct findings_look *look) {
 /* Without a leader, that is the finding. */
 void findings__not_ready(struct findings_look *look) {
     const struct node_status *status = look->view->status;
-    if (health_passes(HEALTH_PROBE_SERVING, status) ||
+    if (health_passes(HEALTH_PROBE_READY, status) ||
         (!health_is(look->health, HEALTH_HAS_LEADER) && status->voter_count > 0))
         return;
     if (status->waiting[0] != '\0')
         findings__find(look, findings__self(look), 1, "%s {is|was} not ready: %s%s%s", status->name,
                        status->waiting, status->peer_problem[0] ? "; " : "", status->peer_problem);
+    else if (health_is(look->health, HEALTH_IN_SYNC))
+        findings__find(look, findings__self(look), 0, "%s {is|was} not ready: %s", status->name,
+                       health_probe_failure(HEALTH_PROBE_READY, status));
     else
         findings__find(look, findings__self(look), 0,
                        "%s {is|was} not ready: it {is|was} catching up", status->name);

@@ -43,7 +43,7 @@ struct health {
     bool is_new; /* the node belongs to no cluster yet */
 };
 
-/* Only HEALTH_MAY_STOP needs `report`, and is no if that is NULL. */
+/* If `report` is NULL, HEALTH_MAY_STOP is no, and HEALTH_ACCEPTS_WRITES ignores the quorum. */
 struct health health_judge(const struct node_status *status, const struct node_report *report);
 
 static inline bool health_is(const struct health *health, enum health_verdict verdict) {
@@ -61,7 +61,7 @@ enum health_probe {
     HEALTH_PROBE_READY_OR_NEW, /* /ready-or-new */
     HEALTH_PROBE_GRPC,         /* grpc.health.v1 */
     HEALTH_PROBE_CLI,          /* `phalanx health`, after its linearizable read */
-    HEALTH_PROBE_SERVING,      /* etcd's log line "ready to serve", and PhalanxNotReady */
+    HEALTH_PROBE_SERVING,      /* etcd's log line "ready to serve" */
     HEALTH_PROBE_ETCD_HEALTH,  /* /health on the client port, after its linearizable read */
     HEALTH_PROBE_ETCD_SPACE,   /* the rest are the named checks of etcd's /health and /readyz */
     HEALTH_PROBE_ETCD_CORRUPTION,

@@ -27,6 +27,14 @@ static bool may_stop(const struct node_status *status, const struct node_report 
     return report && health_may_stop(status, report, &request).outcome == HEALTH_STOP_YES;
 }
 
+/* A follower needs only its leader, which steps down if it has no quorum. */
+static bool lacks_quorum(const struct node_status *status, const struct node_report *report) {
+    if (!report || report->voters_in_reach >= report->quorum)
+        return false;
+    const struct node_member *leader = node_member_find(report, status->leader);
+    return !leader || leader->is_self || !leader->is_connected;
+}
+
 struct health health_judge(const struct node_status *status, const struct node_report *report) {
     const struct node_status *s = status;
     const char *sealed = strstr(s->waiting, NODE_SEALED_TEXT) ? s->waiting : NODE_SEALED_TEXT;
@@ -37,6 +45,7 @@ struct health health_judge(const struct node_status *status, const struct node_r
         {*s->waiting && !s->is_ready, NO_SERVICE, s->waiting, s->waiting},
         {s->leader == 0 && !*s->leader_name, NO(HAS_LEADER) | NO_SERVICE, "a leader",
          "the member knows no leader"},
+        {lacks_quorum(s, report), NO(ACCEPTS_WRITES), NULL, "the member reaches no quorum"},
         {s->is_catching_up, NO_READS, "the state to catch up", "the member is catching up"},
         {!s->is_ready, NO(IN_SYNC), "the state to catch up",
          "the member is applying its log or shutting down"},

@@ -185,22 +185,26 @@ def judged(*findings):
     return {**all_are_well(), "findings": list(findings)}
 
 
+def refusing(status, reason):
+    return {**status, "verdicts": {**status["verdicts"], "accepts_writes": {"ok": False, "reason": reason}}}
+
+
 VERDICTS = [
     ("Healthy", all_are_well()),
     ("No redundancy", example()),
     ("Degraded", changed(cluster__failures_left=1)),
     ("Degraded", judged(finding("SlowDisk"))),
     ("At risk", judged(finding("Damage", "critical"), finding("SlowDisk"))),
-    ("Puts refused", {**all_are_well(), "store": {**example()["store"], "alarm": "NOSPACE"}}),
-    ("Puts refused", {**judged(finding("PhalanxDiskFull", "critical")),
+    ("Puts refused", refusing({**all_are_well(), "store": {**example()["store"], "alarm": "NOSPACE"}}, "NOSPACE")),
+    ("Puts refused", {**judged(finding("PhalanxDiskFull", "critical")), "verdicts": None,  # a past moment
                       "mesh": [{**member, "disk_full": True} for member in all_are_well()["mesh"]]}),
     ("At risk", judged(finding("PhalanxDiskFull", "critical"))),
-    ("No quorum", changed(cluster__voters_in_reach=1, leader_id="")),
+    ("No quorum", refusing(changed(cluster__voters_in_reach=1, leader_id=""), "the member knows no leader")),
+    ("No redundancy", changed(cluster__voters_in_reach=1)),  # a follower that reaches only its leader
     ("No leader", changed(leader_id="")),
     ("Waiting", changed(cluster__voters=0, cluster__quorum=0, leader_id="")),
     ("Stalled", changed(node__sound=False)),
-    ("Puts refused", {**all_are_well(),
-                      "verdicts": {**example()["verdicts"], "accepts_writes": {"ok": False, "reason": "sealed"}}}),
+    ("Puts refused", refusing(all_are_well(), "sealed")),
     ("Catching up", {**all_are_well(), "node": {**example()["node"], "ready": False}}),
 ]
 

@@ -8,6 +8,7 @@ from support import expect, main, test
 from support.backup import Archive, Clock
 from support.cluster import STEADY
 from support.s3 import SECRET, Bucket
+from support.scene import ask
 from support.story import wait_until
 
 CLUSTER_KEY, BACKUP_KEY = "5a" * 32, "c3" * 32
@@ -113,6 +114,15 @@ def a_bundle_has_no_secret_key_or_value(story):
     wait_until(lambda: "PERMISSION_DENIED" in server.http("/debug/status")[1], 60, "the refusal in the status")
     collect("authenticated.tar.gz")
     expect(server.http("/debug/settings")[0] == 404)
+
+
+@test
+def it_reports_each_alarm(story):
+    node = story.cluster(1).start()["a"]
+    for alarm in "NOSPACE", "CORRUPT":
+        expect(alarm in ask(node.client(), f"Maintenance/Alarm action:ACTIVATE memberID:1 alarm:{alarm}"))
+        text = f"the alarm {alarm} is raised"
+        wait_until(lambda text=text: text in story.cli("doctor", "-addr", node.address).out, 60, text)
 
 
 if __name__ == "__main__":

@@ -144,10 +144,11 @@ static void check_state(struct doctor *d, const struct doctor_member *m) {
                       *s->peer_problem ? s->peer_problem
                                        : "check its connections, its timeouts and its log");
     }
-    if ((s->has_space_alarm || s->has_corrupt_alarm) && !has_problem(d, "alarm", NULL)) {
+    bool is_intact = health_is(&health, HEALTH_INTACT);
+    bool has_alarm = !is_intact || !health_is(&health, HEALTH_HAS_SPACE);
+    if (has_alarm && !health_is(&health, HEALTH_ACCEPTS_WRITES) && !has_problem(d, "alarm", NULL)) {
         struct doctor_problem *p = doctor_add(d, DOCTOR_CRITICAL, "alarm", "");
-        failure_print(&p->text, "the alarm %s is raised",
-                      s->has_corrupt_alarm ? "CORRUPT" : "NOSPACE");
+        failure_print(&p->text, "the alarm %s is raised", is_intact ? "NOSPACE" : "CORRUPT");
         failure_print(&p->action, "remove its cause, then run `etcdctl alarm disarm`");
     }
 }

@@ -105,26 +105,30 @@ function calm(status) {
   return { tone: 'good', word: 'Healthy', text: `all ${cluster.voters} voters are connected` };
 }
 
-// Why every put fails, or else nothing. The leader needs space itself, and on a quorum of the voters.
-function refusalOf({ store, mesh, cluster, verdicts, leader_id: leaderId }, findings) {
-  if (store.alarm) return { text: `the ${store.alarm} alarm is raised: remove its cause, then run etcdctl alarm disarm` };
+// The history records no verdicts, so this estimates `accepts_writes` for a past moment.
+function acceptedWrites({ mesh, cluster, leader_id: leaderId }) {
   const full = mesh.filter((member) => member.voter && member.disk_full);
-  const isRefused = full.some(({ id }) => id === leaderId) || cluster.voters - full.length < cluster.quorum;
-  const finding = isRefused && findings.find(({ name }) => name === 'PhalanxDiskFull');
-  return finding || (verdicts && !verdicts.accepts_writes.ok && { text: verdicts.accepts_writes.reason });
+  const hasSpace = !full.some(({ id }) => id === leaderId) && cluster.voters - full.length >= cluster.quorum;
+  return { ok: hasSpace && cluster.voters_in_reach >= cluster.quorum, reason: 'NOSPACE: writes are refused' };
+}
+
+// An alarm or a finding says more than the verdict's reason.
+function whyRefused({ store }, findings, reason) {
+  if (store.alarm) return { text: `the ${store.alarm} alarm is raised: remove its cause, then run etcdctl alarm disarm` };
+  return (reason.startsWith('NOSPACE') && findings.find(({ name }) => name === 'PhalanxDiskFull')) || { text: reason };
 }
 
 // `text` is a sentence without a full stop, and `section` the part of the page that shows more.
 function health({ status, findings }) {
   const { cluster, node } = status;
+  const writes = status.verdicts?.accepts_writes ?? acceptedWrites(status);
   const isKnown = findings[0]?.severity === 'critical';
   const why = isKnown ? findings[0] : { text: whyNoLeader(status), section: 'topology' };
   if (!node.sound) return { tone: 'bad', word: 'Stalled', text: `the main thread of ${node.id} is not responding` };
   if (cluster.voters === 0) return { tone: 'warn', word: 'Waiting', ...why };
-  if (cluster.voters_in_reach < cluster.quorum) return { tone: 'bad', word: 'No quorum', ...why };
+  if (!writes.ok && cluster.voters_in_reach < cluster.quorum) return { tone: 'bad', word: 'No quorum', ...why };
   if (!status.leader_id) return { tone: 'bad', word: 'No leader', ...why };
-  const refusal = refusalOf(status, findings);
-  if (refusal) return { tone: 'bad', word: 'Puts refused', ...refusal };
+  if (!writes.ok) return { tone: 'bad', word: 'Puts refused', ...whyRefused(status, findings, writes.reason) };
   if (findings.length === 0) return calm(status);
   const isAtTheEdge = cluster.failures_left === 0 && cluster.voters_in_reach < cluster.voters;
   if (isAtTheEdge) return { tone: 'bad', word: 'No redundancy', ...findings[0] };

@@ -507,6 +507,11 @@ static void says_that_a_node_is_not_ready(void **state) {
     strcpy(status.waiting, "waiting for 2 more nodes");
     pass(1);
     finds("PhalanxNotReady", "node-0", "node-0 is not ready: waiting for 2 more nodes");
+    status.waiting[0] = '\0';
+    status.is_ready = status.awaits_promotion = true;
+    pass(MINUTE);
+    finds("PhalanxNotReady", "node-0",
+          "node-0 is not ready: the member waits for its promotion to a voter");
 }
 
 static void says_that_a_certificate_expires(void **state) {

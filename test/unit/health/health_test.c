@@ -20,6 +20,7 @@ static int given_three_healthy_voters(void **state) {
     (void)state;
     status = (struct node_status){.name = "a", .identity = 1, .leader = 2, .is_ready = true};
     report = (struct node_report){.member_count = 3, .quorum = 2, .election_timeout_ms = 1000};
+    report.voters_in_reach = 3;
     voters.count = 3;
     for (size_t i = 0; i < 3; i++) {
         voters.members[i] =
@@ -107,6 +108,16 @@ static void puts_need_space_on_the_leader(void **state) {
     assert_false(health_cluster_space(&report, &voters, 1).has_quorum);
 }
 
+static void puts_need_a_quorum_only_at_the_leader(void **state) {
+    (void)state;
+    report.voters_in_reach = 1;
+    assert_true(is(HEALTH_ACCEPTS_WRITES));
+    report.members[1].is_connected = false;
+    assert_false(is(HEALTH_ACCEPTS_WRITES));
+    status.leader = status.identity;
+    assert_false(is(HEALTH_ACCEPTS_WRITES));
+}
+
 static void a_promotion_is_awaited_until_it_is_committed(void **state) {
     (void)state;
     status.role = NODE_LEARNER;
@@ -147,6 +158,7 @@ int main(void) {
         TEST(each_fact_fails_its_probes_and_no_others),
         TEST(a_new_node_passes_ready_or_new_until_it_stalls),
         TEST(puts_need_space_on_the_leader),
+        TEST(puts_need_a_quorum_only_at_the_leader),
         TEST(a_promotion_is_awaited_until_it_is_committed),
         TEST(nobody_may_stop_while_the_voters_change),
         TEST(an_old_digest_does_not_allow_a_stop),
