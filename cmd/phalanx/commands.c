@@ -55,7 +55,7 @@ const struct cli_command cli_commands[] = {
      "VALUE - reads the value from stdin, as raw bytes. Prints the new revision.\n"
      "Each put carries a request ID, so a retry takes effect only once. With -request-id none,\n"
      "a put is retried only if it was certainly not applied.\n"
-     "With -ttl it also prints the new lease, which `phalanx lease keep-alive` renews.\n"
+     "With -ttl, a terminal and -o json also show the lease, for `phalanx lease keep-alive`.\n"
      "Puts with -ttl or -lease carry no request ID.",
      2, 2,
      FLAGS(WRITING, OWN(TTL, "delete the key after TIME, such as 30s, unless its lease is renewed"),
@@ -154,7 +154,8 @@ const struct cli_command cli_commands[] = {
      "CMD gets PHALANX_LOCK_KEY and PHALANX_LOCK_REVISION. Use the revision as a fencing token:\n"
      "it grows with each holder, and a job can outlive its lock if its machine is paused or the\n"
      "lock is freed by force. Otherwise CMD and all processes that it started end first: they\n"
-     "get SIGTERM, and SIGKILL before the lease can expire. Signals are forwarded to them.",
+     "get SIGTERM, and SIGKILL before the lease can expire. Signals are forwarded to CMD.\n"
+     "If CMD succeeds, the lock waits for its background processes, and daemons keep running.",
      1, SIZE_MAX,
      FLAGS(ASKING, OWN(TTL, "how long the lock stays held after its holder crashes (10s)"),
            FLAG(WAIT)),
@@ -355,19 +356,15 @@ const struct cli_command cli_commands[] = {
      "enabled and the cluster does not know USER; the revocation is stored in any case.",
      1, 1, FLAGS(ASKING, OWN(ALL, "revoke all certificates that were issued to USER so far")),
      cli_run_cert_revoke},
-    {"cert list", "", NULL, "list the revoked certificates",
-     "Certificates are issued without a server, so the cluster has no list of them.\n"
-     "`phalanx clients` shows those in use.",
-     0, 0,
-     FLAGS(ASKING, OWN(DIR, "issue a certificate to a user named list, as `cert NAME` does"),
-           OWN(TTL, "the same, with this lifetime")),
-     cli_run_cert_list},
     {"cert", "NAME", NULL, "issue a client certificate from the cluster key",
      "Writes ca.pem, NAME.pem and NAME.key, for etcdctl or any gRPC client. Needs no server, only\n"
      "PHALANX_CLUSTER_KEY or PHALANX_CLUSTER_KEY_FILE. NAME is the user once authentication is\n"
-     "enabled. The certificate expires after -ttl, by default 365d. See also `cert revoke`.",
+     "enabled. The certificate expires after -ttl, by default 365d.\n"
+     "See also `cert revoke`, and `revocations` for the list.",
      1, 1, FLAGS(OWN(TTL, "how long the certificate is valid (365d)"), FLAG(DIR), FLAG(OUTPUT)),
      cli_run_cert},
+    {"revocations", "", NULL, "list the revoked certificates",
+     "`phalanx clients` shows the certificates in use.", 0, 0, FLAGS(ASKING), cli_run_revocations},
     {"login", "USER", NULL, "log in, and print a token for further commands",
      "  export PHALANX_TOKEN=$(phalanx login ann)\n"
      "Every server of the cluster accepts the token, until 5 minutes after its last use there.\n"

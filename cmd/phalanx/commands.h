@@ -109,7 +109,7 @@ enum cli_exit cli_run_backup_history(const struct cli_invocation *invocation);
 enum cli_exit cli_run_keygen(const struct cli_invocation *invocation);
 enum cli_exit cli_run_cert(const struct cli_invocation *invocation);
 enum cli_exit cli_run_cert_revoke(const struct cli_invocation *invocation);
-enum cli_exit cli_run_cert_list(const struct cli_invocation *invocation);
+enum cli_exit cli_run_revocations(const struct cli_invocation *invocation);
 enum cli_exit cli_run_login(const struct cli_invocation *invocation);
 enum cli_exit cli_run_auth_enable(const struct cli_invocation *invocation);
 enum cli_exit cli_run_auth_disable(const struct cli_invocation *invocation);

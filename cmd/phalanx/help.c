@@ -22,7 +22,7 @@ static const struct {
      " mirror register lock locks elect lease "},
     {"Backup, import and recovery", " export import snapshot backup recover compact "},
     {"Membership and placement", " members member transfer-leader leader reads "},
-    {"Security", " keygen cert login auth user role "},
+    {"Security", " keygen cert revocations login auth user role "},
     {"Other", ""},
 };
 

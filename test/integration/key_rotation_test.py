@@ -9,6 +9,7 @@ import time
 
 import grpc
 from support import expect, keyed, main, test
+from support.background import Background
 from support.client import CallFailed, Client, insist
 from support.cluster import STEADY
 from support.issuer import NOW, Issuer
@@ -285,9 +286,10 @@ def revoking_needs_root_and_a_client_certificate(story):
     typo = ask(story, node, OLD, "cert", "revoke", "shpo", "-all")
     expect((typo.status, typo.out) == (3, "") and "no user shpo" in typo.err, typo)
     expect(ask(story, node, OLD, "cert", "revoke", "shop", "-all")[::2] == (0, ""))
-    listed = map(json.loads, ask(story, node, OLD, "cert", "list", "-o", "json").out.splitlines())
+    listed = map(json.loads, ask(story, node, OLD, "revocations", "-o", "json").out.splitlines())
     expect([(one["user"], "serial" in one) for one in listed] == [("shop", True), ("shpo", False), ("shop", False)])
-    expect(all(path.exists() for path in issue(story, "list", OLD)))
+    bare = Background(story, node.address, "cert", "list", PHALANX_CLUSTER_KEY=OLD)
+    expect(bare.wait(60) == 0 and (story.directory / "list.pem").exists() and "phalanx revocations" in bare.output())
 
 
 @test

@@ -144,6 +144,10 @@ enum cli_exit cli_run_cert(const struct cli_invocation *invocation) {
         clock_unix_ms() / 1000 + (has_ttl ? (uint64_t)flags->ttl_s : TTL_S_DEFAULT);
     struct cluster_key key;
     struct pki_identity issued;
+    if (strcmp(name, "list") == 0 || strcmp(name, "ls") == 0)
+        cli_error("cert: \"%s\" is taken as the user of a new certificate. `phalanx revocations` "
+                  "lists the revoked certificates, and `phalanx clients` those in use",
+                  name);
     if (!read_key(&key))
         return CLI_EXIT_USAGE;
     if (!is_file_name(name) ||

@@ -1,4 +1,4 @@
-/* cert revoke, cert list. */
+/* cert revoke, revocations. */
 #include "backup/times.h"
 #include "os/clock.h"
 #include "phalanx/client/caller.h"
@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <unistd.h>
 
-/* ---- cert list ------------------------------------------------------------------------------- */
+/* ---- revocations ----------------------------------------------------------------------------- */
 
 /* The probe waits until the node has applied every acknowledged revocation. */
 static void attempt_list(void *list, struct rpc_client *client, uint64_t timeout_ms,
@@ -48,8 +48,7 @@ static void print_revocation(const struct revocation *revocation, bool is_json) 
 static enum cli_exit list_revocations(void *context, struct cli_caller *caller) {
     const struct cli_flags *flags = context;
     struct wire_reader list = {0};
-    enum cli_exit end =
-        cli_caller_read(caller, "cert list: reading the revocations", true, attempt_list, &list);
+    enum cli_exit end = cli_caller_read(caller, "revocations", true, attempt_list, &list);
     if (end == CLI_EXIT_OK && list.len == 0 && !flags->is_json)
         puts("no certificates are revoked; `phalanx clients` shows those in use");
     while (end == CLI_EXIT_OK && list.len > 0) {
@@ -59,14 +58,9 @@ static enum cli_exit list_revocations(void *context, struct cli_caller *caller) 
     return end;
 }
 
-enum cli_exit cli_run_cert_list(const struct cli_invocation *invocation) {
+enum cli_exit cli_run_revocations(const struct cli_invocation *invocation) {
     struct cli_flags flags = *invocation->flags;
-    if (!(flags.given & (CLI_FLAG_BIT(CLI_FLAG_DIR) | CLI_FLAG_BIT(CLI_FLAG_TTL))))
-        return cli_caller_run(&flags, list_revocations, &flags);
-    cli_error("cert: issuing a certificate to the user \"list\"; without -dir and -ttl, `phalanx "
-              "cert list` lists the revoked ones, and `phalanx clients` those in use");
-    return cli_run_cert(
-        &(struct cli_invocation){invocation->command, &flags, (const char *const[]){"list"}, 1});
+    return cli_caller_run(&flags, list_revocations, &flags);
 }
 
 /* ---- cert revoke ----------------------------------------------------------------------------- */
@@ -164,7 +158,7 @@ enum cli_exit cli_run_cert_revoke(const struct cli_invocation *invocation) {
                   "The revocation is stored, but may match no certificate: check the name with "
                   "`phalanx clients`",
                   argument);
-        return order.has_authentication ? CLI_EXIT_NOT_FOUND : CLI_EXIT_OK;
+        end = order.has_authentication ? CLI_EXIT_NOT_FOUND : CLI_EXIT_OK;
     }
     if (end != CLI_EXIT_OK || invocation->flags->is_json)
         return end;

@@ -385,7 +385,7 @@ const char *cli_caller_hint(const struct rpc_outcome *outcome) {
     if (outcome->code == RPC_UNAVAILABLE && cli_tls_has_certificate() &&
         strstr(outcome->detail, "cannot connect: Socket closed"))
         return " (the server may have refused the client certificate as revoked, expired or from "
-               "another CA: see its log and `phalanx cert list`)";
+               "another CA: see its log and `phalanx revocations`)";
     for (size_t i = 0; i < sizeof hints / sizeof hints[0]; i++)
         if (outcome->code == hints[i].code && strstr(outcome->detail, hints[i].words) != NULL)
             return hints[i].hint;
