@@ -115,10 +115,10 @@ static enum cli_exit print_put(const struct cli_invocation *invocation,
                                const struct kv_request *request,
                                const struct kv_response *response) {
     if (!invocation->flags->is_json) {
-        printf("revision %" PRId64, response->revision);
-        if (invocation->flags->ttl_s != 0)
-            printf(" lease %" PRIx64, (uint64_t)request->lease);
-        putchar('\n');
+        printf("revision %" PRId64 "\n", response->revision);
+        /* Scripts parse that line, and cron mails stderr. They get the lease from -o json. */
+        if (invocation->flags->ttl_s != 0 && isatty(STDERR_FILENO))
+            (void)fprintf(stderr, "lease %" PRIx64 "\n", (uint64_t)request->lease);
         return CLI_EXIT_OK;
     }
     struct json json = cli_json_begin();
