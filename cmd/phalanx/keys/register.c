@@ -76,6 +76,8 @@ static enum cli_exit maintain(struct registration *r) {
         end = cli_caller_etcd(r->caller, "register", &get, NULL, true, &response);
     if (end != CLI_EXIT_OK)
         return end;
+    if (response.revision < r->started) /* after a restore, every key would count as older */
+        r->started = response.revision;
     const struct kv_item *item = response.result.item_count > 0 ? response.result.items : NULL;
     if (item && item->lease == r->put.lease) {
         report(r, NULL);
