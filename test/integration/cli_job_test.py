@@ -9,6 +9,7 @@ import subprocess
 
 from support import expect, main, test
 from support.background import Background
+from support.cluster import reserve_port
 from support.shell import ERROR, OK, USAGE, Shell
 from support.story import CLI, slowness, wait_until
 
@@ -17,12 +18,12 @@ from support.story import CLI, slowness, wait_until
 JOB = """exec 9>"$0"; flock 9
 (setsid sleep 100 &)
 sh -c 'trap "sleep 0.3; echo cleaned; exit" TERM; sleep 100 & echo "supervisor $0 ready"; wait' $PPID &
-while [ -e "$0" ] && [ ! -e "$0.end" ]; do sleep 0.1; done"""
+while [ -e "$0" ] && [ ! -e "$0.end" ]; do sleep 0.1; done; exit 7"""
 STUBBORN = 'trap "" TERM; ' + JOB
 
 
 def short_ttl():
-    return f"{2 + slowness() / 2:.0f}s"
+    return f"{2 + slowness():.0f}s"
 
 
 def queue(sh, name):
@@ -54,9 +55,24 @@ def the_whole_job_ends_before_the_next_holder_starts(story):
         end(holders[name])
     overlaps = [name for name, successor in successors.items() if successor.wait(120) != OK]
     expect(not overlaps, "two jobs ran at once after", overlaps)
-    for name, status in ("term", 143), ("hangup", 129), ("exit", 0):
+    for name, status in ("term", 143), ("hangup", 129), ("exit", 7):
         expect(holders[name].wait(60) == status and holders[name].output().count("cleaned") == 1, name)
     expect("left running" in holders["exit"].output())
+
+
+@test
+def a_successful_command_keeps_its_background_work_and_its_daemons(story):
+    sh = Shell(story.server().start().address)
+    job = """exec 9>$0; flock 9; setsid sh -c "while [ -e $0 ]; do sleep 0.1; done" &
+             (until [ -e $0.end ]; do sleep 0.1; done; echo finished) 9>&- &"""
+    done, stopped = (Background(story, sh.address, "lock", name, "--", "sh", "-c", job, name) for name in "ab")
+    story.at_end((story.directory / "a").unlink)
+    done.wait_for("left running")
+    expect(len(queue(sh, "a")) == 1, done.output())
+    (story.directory / "a.end").touch()
+    expect(done.wait(60) == OK and "finished" in done.output() and not is_free(story.directory / "a"), done.output())
+    stopped.wait_for("left running").terminate()
+    expect(stopped.wait(60) == 143 and is_free(story.directory / "b"), stopped.output())
 
 
 @test
@@ -95,6 +111,7 @@ def a_job_keeps_the_terminal_and_its_own_token(story):
     enter("\x03", "%%")
     enter("echo status $?\n", "status 130")
     expect(queue(sh, "tty") == [])
+    enter(f"{CLI} put k v -ttl 1h\n", "\nlease ")
 
 
 def wait_for_value(sh, value):
@@ -140,13 +157,29 @@ def an_old_instance_leaves_the_key_to_its_successor(story):
     old.wait(60)
     expect(sh.ok("history", "web") == b"2\tput\tweb\told\n3\tput\tweb\tnew\n")
 
-    for lease in sh.ok("put", "a", "", "-ttl", "1h").split()[3], sh.json("put", "b", "", "-ttl", "1h")["lease"]:
-        expect(len(sh.json("lease", "show", lease)["keys"]) == 1)
+    expect(sh.ok("put", "a", "", "-ttl", "1h") == b"revision 4\n")
+    expect(len(sh.json("lease", "show", sh.json("put", "b", "", "-ttl", "1h")["lease"])["keys"]) == 1)
     for step in ("user add root:r", "user grant root root", "user add ann:a", "role add r", "role grant r read web",
                  "user grant ann r", "auth enable"):
         sh.ok(*step.split(), "-timeout", "60s")
     ann = ("-user", "ann:a", "-timeout", "60s")
     expect(sh.fails(ERROR, "register", "web", "x", *ann, "--", "echo", "ran", says=["permission denied"]) == b"")
+
+
+@test
+def a_successor_takes_over_after_the_revision_went_back(story):
+    sh = Shell(f"127.0.0.1:{reserve_port(story)}")
+    server = story.server(GRPC_ADDR=sh.address).start()
+    for _ in range(5):
+        sh.ok("put", "k", "v", "-timeout", "60s")
+    old = Background(story, sh.address, "register", "web", "old", "--", "sleep", "100")
+    wait_for_value(sh, b"old")
+    server.kill()
+    story.server(GRPC_ADDR=sh.address).start()
+    wait_for_value(sh, b"old")
+    new = Background(story, sh.address, "register", "web", "new", "--", "sleep", "100")
+    wait_until(lambda: "another client" in old.output() + new.output(), 30, "that one instance yields")
+    expect(sh.ok("get", "web") == b"new")
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@
 
 /* How often the supervisor checks the deadline and the CLI, and repeats SIGKILL. */
 #define TICK_MS 50
+#define SCAN_TICKS 10 /* between two searches of /proc while a job lingers */
 
 /* Carries the number of a signal to forward. The supervisor ignores all others. */
 #define SIGNAL_FORWARD SIGRTMIN
@@ -27,6 +28,8 @@ struct cli_job {
     _Atomic uint64_t kill_at_ms;
     int error; /* the errno if the command could not be started */
     _Atomic bool has_started;
+    _Atomic bool may_linger;
+    _Atomic bool is_lingering;
     struct cli_job_result result; /* valid once the supervisor has exited */
 };
 
@@ -62,24 +65,19 @@ static bool reap(struct supervisor *s) {
     return pid == 0;
 }
 
-static void forward(struct supervisor *s, int number) {
-    s->has_sent_term |= number == SIGTERM;
-    if (number == SIGTERM || number == SIGINT)
-        cli_descendants_signal(s->command, number);
-    else if (s->command != 0)
-        (void)kill(s->command, number);
-}
-
 static void stop_if_due(struct supervisor *s, uint64_t notice_ms) {
     struct cli_job *job = s->job;
     uint64_t next_tick_at_ms = clock_ms() + TICK_MS;
     job->result.is_overdue |= next_tick_at_ms + notice_ms >= job->kill_at_ms;
-    if (s->command != 0 && !job->result.is_overdue && getppid() == job->cli)
+    bool may_run = !job->result.is_overdue && getppid() == job->cli;
+    job->is_lingering = may_run && job->may_linger && s->command == 0 && job->result.status == 0;
+    if (may_run && (s->command != 0 || job->is_lingering))
         return;
     s->grace_ends_at_ms = least(s->grace_ends_at_ms, next_tick_at_ms + CLI_JOB_GRACE_MS);
     if (!s->has_sent_term) {
         job->result.had_leftovers = s->command == 0 && job->result.status < 128;
-        forward(s, SIGTERM);
+        s->has_sent_term = true;
+        cli_descendants_signal(s->command, SIGTERM);
     }
     if (next_tick_at_ms >= least(s->grace_ends_at_ms, job->kill_at_ms))
         cli_descendants_signal(s->command, SIGKILL);
@@ -88,18 +86,22 @@ static void stop_if_due(struct supervisor *s, uint64_t notice_ms) {
 static void supervise(struct cli_job *job, const struct cli_job_options *options,
                       const sigset_t *all) {
     struct supervisor s = {.job = job, .grace_ends_at_ms = UINT64_MAX};
+    pid_t session = getsid(0);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     (void)prctl(PR_SET_NAME, "job-supervisor");
     job->error = spawn(options, &s.command);
-    (void)
-        setsid(); /* SIGSTOP or SIGKILL to the CLI's process group must not reach the supervisor */
+    /* SIGSTOP or SIGKILL to the CLI's process group must not reach the supervisor. */
+    (void)setsid();
     closefrom(0);
     job->has_started = job->error == 0;
-    while (reap(&s)) {
+    for (unsigned ticks = 0; reap(&s);) {
         siginfo_t info;
         stop_if_due(&s, options->notice_ms);
-        if (sigtimedwait(all, &info, &(struct timespec){0, TICK_MS * 1000000L}) == SIGNAL_FORWARD)
-            forward(&s, info.si_value.sival_int);
+        if (job->is_lingering && ticks++ % SCAN_TICKS == 0 && cli_descendants_are_daemons(session))
+            return;
+        int number = sigtimedwait(all, &info, &(struct timespec){0, TICK_MS * 1000000L});
+        if (number == SIGNAL_FORWARD && s.command != 0)
+            (void)kill(s.command, info.si_value.sival_int);
     }
 }
 
@@ -110,6 +112,7 @@ struct cli_job *cli_job_start(const struct cli_job_options *options) {
         mmap(NULL, sizeof *job, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(job != MAP_FAILED);
     job->cli = getpid();
+    job->may_linger = options->may_linger;
     job->kill_at_ms = options->kill_at_ms;
     (void)signal(SIGCHLD, SIG_DFL);         /* an inherited SIG_IGN would discard exit statuses */
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* in case the supervisor is killed */
@@ -139,8 +142,13 @@ void cli_job_set_deadline(struct cli_job *job, uint64_t kill_at_ms) {
     job->kill_at_ms = kill_at_ms;
 }
 
-void cli_job_signal(const struct cli_job *job, int number) {
+void cli_job_signal(struct cli_job *job, int number) {
+    job->may_linger = false;
     (void)sigqueue(job->supervisor, SIGNAL_FORWARD, (union sigval){.sival_int = number});
+}
+
+bool cli_job_is_lingering(const struct cli_job *job) {
+    return job->is_lingering;
 }
 
 bool cli_job_has_ended(const struct cli_job *job) {

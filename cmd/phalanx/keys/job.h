@@ -21,6 +21,8 @@ struct cli_job_options {
     sigset_t blocked;    /* the command's signal mask */
     uint64_t kill_at_ms; /* the deadline, by clock_ms(); UINT64_MAX: none */
     uint64_t notice_ms;  /* SIGTERM comes this long before the deadline */
+    /* A command that exits with 0 stops nothing. The job then ends once only daemons are left. */
+    bool may_linger;
 };
 
 struct cli_job_result {
@@ -34,13 +36,16 @@ struct cli_job *cli_job_start(const struct cli_job_options *options);
 
 void cli_job_set_deadline(struct cli_job *job, uint64_t kill_at_ms);
 
-/* SIGINT and SIGTERM go to every process. Other signals, which ask a service to reload, go only to
- * the command. */
-void cli_job_signal(const struct cli_job *job, int number);
+/* Signals only the command, which may want to stop its workers in order. After any signal the job
+ * may not linger; the number 0 has only that effect. */
+void cli_job_signal(struct cli_job *job, int number);
+
+/* Whether the command has succeeded, and its background processes are still at work. */
+bool cli_job_is_lingering(const struct cli_job *job);
 
 bool cli_job_has_ended(const struct cli_job *job);
 
-/* Waits until no process of the job is left, and frees the job. */
+/* Waits until the job has ended, and frees it. */
 struct cli_job_result cli_job_finish(struct cli_job *job);
 
 #endif

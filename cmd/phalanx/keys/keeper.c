@@ -18,8 +18,7 @@
 
 #define TTL_S_DEFAULT 10
 
-/* SIGKILL comes this long before the lease can expire, so that the processes are gone by then. */
-#define KILL_MARGIN_MS 100
+#define KILL_MARGIN_MS_MAX 2000
 
 /* Makes the thread renew a new lease at once, which also connects it before it has to revoke. */
 #define SIGNAL_WAKE SIGRTMIN
@@ -36,6 +35,8 @@ struct cli_keeper {
     struct cli_job *job;  /* NULL: none */
     const char *program;
     bool is_lost;
+    int lingering_signal; /* the one that interrupted a lingering job; 0: none */
+    bool has_reported_lingering;
 };
 
 static sigset_t taken_signals(void) {
@@ -59,8 +60,14 @@ uint64_t cli_keeper_ttl_ms(const struct cli_flags *flags) {
     return 1000 * (uint64_t)(flags->ttl_s != 0 ? flags->ttl_s : TTL_S_DEFAULT);
 }
 
+/* SIGKILL comes this long before the lease can expire. A busy machine needs that time to find and
+ * end the processes. */
+static uint64_t kill_margin_ms(const struct cli_keeper *keeper) {
+    return least(keeper->ttl_ms / 10, KILL_MARGIN_MS_MAX);
+}
+
 static uint64_t notice_ms(const struct cli_keeper *keeper) {
-    return least(keeper->ttl_ms / 5, CLI_JOB_GRACE_MS);
+    return least(keeper->ttl_ms / 5 - kill_margin_ms(keeper), CLI_JOB_GRACE_MS);
 }
 
 /* ---- With the mutex held --------------------------------------------------------------------- */
@@ -102,6 +109,8 @@ static _Noreturn void finish_job(struct cli_keeper *keeper) {
     if (result.is_overdue && !keeper->is_lost)
         cli_error("%s: stopped the job, because the lease was not renewed in time",
                   keeper->command);
+    if (keeper->lingering_signal != 0)
+        result.status = 128 + keeper->lingering_signal;
     bool has_failed = result.is_overdue || keeper->is_lost;
     leave(keeper, keeper->caller,
           result.status == 0 && has_failed ? CLI_EXIT_ERROR : result.status);
@@ -116,8 +125,18 @@ static void take_signal(struct cli_keeper *keeper, const siginfo_t *info) {
         return;
     if (keeper->job == NULL)
         leave(keeper, keeper->caller, 128 + number);
-    if (info->si_code != SI_KERNEL || (number == SIGHUP && getsid(0) == getpid()))
-        cli_job_signal(keeper->job, number);
+    if (cli_job_is_lingering(keeper->job))
+        keeper->lingering_signal = number;
+    bool forwards = info->si_code != SI_KERNEL || (number == SIGHUP && getsid(0) == getpid());
+    cli_job_signal(keeper->job, forwards ? number : 0);
+}
+
+static void report_lingering(struct cli_keeper *keeper) {
+    if (keeper->has_reported_lingering || !keeper->job || !cli_job_is_lingering(keeper->job))
+        return;
+    keeper->has_reported_lingering = true;
+    cli_error("%s: waiting for the processes that %s left running; start a daemon with setsid",
+              keeper->command, keeper->program);
 }
 
 /* Releases the mutex during the request. Returns the time of the next renewal. */
@@ -132,7 +151,7 @@ static uint64_t renew(struct cli_keeper *keeper) {
     if (lease != keeper->lease || keeper->is_lost)
         return sent_at_ms;
     if (end == CLI_EXIT_OK)
-        set_end(keeper, sent_at_ms + (uint64_t)ttl_s * 1000 - KILL_MARGIN_MS);
+        set_end(keeper, sent_at_ms + (uint64_t)ttl_s * 1000 - kill_margin_ms(keeper));
     if (keeper->is_lock && (end == CLI_EXIT_NOT_FOUND || clock_ms() >= keeper->end_at_ms))
         lose(keeper, "the lease has expired");
     if (end == CLI_EXIT_NOT_FOUND)
@@ -155,6 +174,7 @@ static void *keep(void *context) {
             take_signal(keeper, &info);
         else
             renew_at_ms = renew(keeper);
+        report_lingering(keeper);
         pthread_mutex_unlock(&keeper->lock);
     }
     return NULL;
@@ -192,7 +212,7 @@ enum cli_exit cli_keeper_lease(struct cli_keeper *keeper, struct cli_caller *cal
     pthread_mutex_lock(&keeper->lock);
     *ret_lease = keeper->lease = response.lease;
     keeper->ttl_ms = (uint64_t)response.ttl_s * 1000; /* servers have a minimum */
-    set_end(keeper, sent_at_ms + keeper->ttl_ms - KILL_MARGIN_MS);
+    set_end(keeper, sent_at_ms + keeper->ttl_ms - kill_margin_ms(keeper));
     pthread_mutex_unlock(&keeper->lock);
     CHECK(pthread_kill(keeper->thread, SIGNAL_WAKE) == 0);
     return CLI_EXIT_OK;
@@ -216,6 +236,7 @@ void cli_keeper_start(struct cli_keeper *keeper, struct cli_caller *caller,
         pthread_mutex_lock(&keeper->lock);
     }
     options.kill_at_ms = keeper->is_lock ? keeper->end_at_ms : UINT64_MAX;
+    options.may_linger = keeper->is_lock;
     keeper->program = options.words[0];
     keeper->job = cli_job_start(&options);
     if (keeper->job == NULL) {
