@@ -29,7 +29,7 @@ static bool reaches_archive(const struct world *w, const struct machine *m) {
 
 static void take_over(struct world *w, struct cluster *cluster) {
     struct story *story = w->story;
-    if (story->current && cluster->base.source.seal != 0)
+    if (story->current && story->current != cluster && cluster->base.source.seal != 0)
         story->current->is_replaced = true;
     LOG(w, "%016llx is production now", (unsigned long long)cluster->id);
     story->current = cluster;
