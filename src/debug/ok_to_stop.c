@@ -28,6 +28,7 @@ static struct health_stop ask(const struct debug_server_config *config, const ch
     while (stop.outcome == HEALTH_STOP_NOT_NOW && waited_ms < WAIT_MS) {
         uint64_t last_at_ms = report.unix_ms;
         request.age_ms_max = waited_ms; /* any new report was made after the previous poll */
+        request.awaited_index = stop.awaited_index;
         poll(NULL, 0, POLL_MS);
         waited_ms = clock_ms() - asked_at_ms;
         config->read_report(config->context, &report);

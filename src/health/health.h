@@ -90,10 +90,11 @@ bool health_has_started(const struct node_status *status, const struct node_repo
 struct health_stop_request {
     const char *name; /* NULL: this node */
     /* Another voter counts toward the quorum only if its digest is within these limits. Before it
-     * stops a voter, a caller requires digests that arrived after the operator asked, and that have
-     * applied the commit index of that moment. */
+     * stops a voter, a caller requires digests that were made after the operator asked, and that
+     * have applied the commit index of that moment. */
     uint64_t age_ms_max;
     uint64_t applied_min;
+    uint64_t awaited_index; /* from the previous answer to the same question; at first 0 */
 };
 
 enum health_stop_outcome {
@@ -105,8 +106,9 @@ enum health_stop_outcome {
 
 struct health_stop {
     enum health_stop_outcome outcome;
-    bool needs_digests; /* the outcome rests on the digests of other members */
-    char text[2048];    /* a sentence with the member's name and the reason */
+    bool needs_digests;     /* the outcome rests on the digests of other members */
+    uint64_t awaited_index; /* what this node must commit to know the leader's members; or 0 */
+    char text[2048];        /* a sentence with the member's name and the reason */
 };
 
 /* HEALTH_MAY_STOP for any member, with details. Of `report`, it reads the members, `quorum`,

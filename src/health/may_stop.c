@@ -11,6 +11,19 @@ struct inquiry {
     const struct node_member *subject;
 };
 
+static bool wants_fresh_digests(const struct inquiry *q) {
+    return q->request->age_ms_max != UINT64_MAX;
+}
+
+/* A digest's age counts from its arrival, so allow a whole round trip for its way here. */
+static bool is_fresh(const struct inquiry *q, const struct node_member *member) {
+    uint64_t most_ms = q->request->age_ms_max;
+    if (member->is_self || !wants_fresh_digests(q))
+        return true;
+    return member->digest_age_ms < most_ms &&
+           member->trip_us / 1000 + 1 < most_ms - member->digest_age_ms;
+}
+
 /* Returns why a member does not count toward the quorum, or NULL. A member with a full disk counts
  * if the stopping member's disk is full too, so that a quota can be raised. */
 static const char *defect_of(const struct inquiry *q, const struct node_member *member) {
@@ -21,7 +34,7 @@ static const char *defect_of(const struct inquiry *q, const struct node_member *
         return "is not ready";
     if (member->digest.disk_is_full && !q->subject->digest.disk_is_full)
         return "is out of space";
-    if (member->digest_age_ms > q->request->age_ms_max)
+    if (!is_fresh(q, member))
         return "does not respond";
     return member->digest.log.applied < q->request->applied_min ? "is behind" : NULL;
 }
@@ -48,7 +61,9 @@ static uint32_t count_voters_left(const struct inquiry *q) {
 
 static struct health_stop conclude(const struct inquiry *q, enum health_stop_outcome outcome,
                                    const char *reason) {
-    struct health_stop stop = {.outcome = outcome, .needs_digests = q->subject->is_voter};
+    struct health_stop stop = {.outcome = outcome,
+                               .needs_digests = q->subject->is_voter,
+                               .awaited_index = q->request->awaited_index};
     snprintf(stop.text, sizeof stop.text, "%s %s: %s", q->subject->name,
              outcome == HEALTH_STOP_YES ? "can stop" : "cannot stop", reason);
     return stop;
@@ -82,13 +97,46 @@ static struct health_stop judge_voter(const struct inquiry *q, uint32_t voter_co
     return conclude(q, left >= q->report->quorum ? HEALTH_STOP_YES : HEALTH_STOP_NOT_NOW, reason);
 }
 
-/* The leader may have begun a promotion that has not reached this node yet. */
-static struct health_stop judge_learner(const struct inquiry *q, const struct node_member *leader) {
-    bool follows = leader && !leader->is_self && leader->is_connected;
-    struct health_stop stop = follows && leader->digest_age_ms > q->request->age_ms_max
-                                  ? conclude(q, HEALTH_STOP_NOT_NOW, "the leader does not respond")
-                                  : conclude(q, HEALTH_STOP_YES, "it does not vote");
-    stop.needs_digests = follows;
+/* This node may have missed an election, so it also asks whom its peers follow. If one of them
+ * knows no leader, any voter may have won. */
+static bool may_lead(const struct inquiry *q, const struct node_member *member) {
+    for (size_t i = 0; i < q->report->member_count; i++) {
+        const struct node_member *witness = &q->report->members[i];
+        raft_id leader = witness->digest.leader;
+        if (witness->is_connected && is_fresh(q, witness) &&
+            (leader == member->identity || (leader == 0 && member->is_voter)))
+            return true;
+    }
+    return false;
+}
+
+/* Such a node may need the restart in order to catch up. */
+static bool asks_for_own_repair(const struct inquiry *q) {
+    const struct node_digest *digest = &q->subject->digest;
+    return q->subject->is_self && (!digest->is_ready || digest->disk_is_full);
+}
+
+/* The leader may have begun a membership change that has not reached this node. So an approval
+ * waits until this node has committed all that the leader's log held after the question. That index
+ * never rises, or steady writes could delay the answer forever. */
+static struct health_stop confirm(const struct inquiry *q, struct health_stop stop) {
+    uint64_t index = 0;
+    for (size_t i = 1; i < q->report->member_count; i++) {
+        const struct node_member *member = &q->report->members[i];
+        if (!member->is_connected || !may_lead(q, member))
+            continue;
+        if (!is_fresh(q, member))
+            return conclude(q, HEALTH_STOP_NOT_NOW, "the leader does not respond");
+        stop.needs_digests = true;
+        index = member->digest.log.last > index ? member->digest.log.last : index;
+    }
+    if (!wants_fresh_digests(q) || asks_for_own_repair(q))
+        return stop;
+    if (q->request->awaited_index != 0 && q->request->awaited_index < index)
+        index = q->request->awaited_index;
+    if (q->report->members[0].digest.log.commit < index)
+        stop = conclude(q, HEALTH_STOP_NOT_NOW, "the node that was asked is behind the leader");
+    stop.awaited_index = index;
     return stop;
 }
 
@@ -113,9 +161,10 @@ struct health_stop health_may_stop(const struct node_status *status,
     if (report->is_joint || status->is_changing_voters)
         return conclude(&q, HEALTH_STOP_NOT_NOW, "a membership change is in progress");
     if (!q.subject->is_voter)
-        return judge_learner(&q, node_member_find(report, status->leader));
+        return confirm(&q, conclude(&q, HEALTH_STOP_YES, "it does not vote"));
     if (voter_count < 3)
         return conclude(&q, HEALTH_STOP_NEVER,
                         "a cluster of fewer than three voters needs all of them");
-    return judge_voter(&q, voter_count);
+    struct health_stop stop = judge_voter(&q, voter_count);
+    return stop.outcome == HEALTH_STOP_YES ? confirm(&q, stop) : stop;
 }

@@ -94,7 +94,7 @@ static bool is_shown_as_voter(const void *context) {
 
 /* ---- Stopping -------------------------------------------------------------------------------- */
 
-/* As /ok-to-stop does it: an approval needs digests that arrived after the request. */
+/* As /ok-to-stop does it: an approval needs digests that were made after the request. */
 static bool may_stop(const struct node *asked, const struct node *subject) {
     struct health_stop_request request = {.name = subject->identity.name, .age_ms_max = UINT64_MAX};
     struct health_stop stop = health_may_stop(&asked->status, &asked->report, &request);
@@ -105,7 +105,9 @@ static bool may_stop(const struct node *asked, const struct node *subject) {
         for (uint64_t last_at_ms = asked->reported_at_ms; asked->reported_at_ms == last_at_ms;)
             world_step();
         request.age_ms_max = asked->reported_at_ms - asked_at_ms;
-        if (health_may_stop(&asked->status, &asked->report, &request).outcome == HEALTH_STOP_YES)
+        request.awaited_index = stop.awaited_index;
+        stop = health_may_stop(&asked->status, &asked->report, &request);
+        if (stop.outcome == HEALTH_STOP_YES)
             return true;
     }
     return false;

@@ -47,7 +47,7 @@ static void add_peer(struct node *node, const struct raft_member *from) {
         member->match_index = progress.match_index;
         member->in_flight_bytes = progress.in_flight_bytes;
     }
-    member->digest_age_ms = member->silent_ms = NODE_UNKNOWN;
+    member->digest_age_ms = member->silent_ms = member->trip_us = NODE_UNKNOWN;
     if (!peer)
         return;
     const struct link *link = &node->from[peer->number];
@@ -58,8 +58,9 @@ static void add_peer(struct node *node, const struct raft_member *from) {
         return;
     member->digest = link->digest;
     member->digest_age_ms = clock_ms() - link->digest_at_ms;
+    member->trip_us = 2 * link->delay_us;
     if (member->is_connected)
-        own->trips[own->trip_count++] = (struct node_trip){from->id, 2 * link->delay_us};
+        own->trips[own->trip_count++] = (struct node_trip){from->id, member->trip_us};
 }
 
 static bool is_reachable(const void *report, raft_id id) {

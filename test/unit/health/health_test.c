@@ -32,6 +32,7 @@ static int given_three_healthy_voters(void **state) {
             .is_voter = true,
             .is_connected = true,
             .digest = {.is_ready = true,
+                       .leader = 2,
                        .uptime_ms = 5000,
                        .trip_count = 3,
                        .trips = {{1, 1}, {2, 1}, {3, 1}}},
@@ -150,6 +151,52 @@ static void an_old_digest_does_not_allow_a_stop(void **state) {
     assert_int_equal(health_may_stop(&status, &report, &request).outcome, HEALTH_STOP_YES);
 }
 
+static bool approves(struct health_stop_request *request) {
+    struct health_stop stop = health_may_stop(&status, &report, request);
+    request->awaited_index = stop.awaited_index;
+    return stop.outcome == HEALTH_STOP_YES;
+}
+
+static void a_digest_that_was_in_flight_does_not_allow_a_stop(void **state) {
+    (void)state;
+    struct health_stop_request request = {.age_ms_max = 36};
+    report.members[2].trip_us = 80000;
+    assert_false(approves(&request));
+    request.age_ms_max = 100;
+    assert_true(approves(&request));
+}
+
+static void a_stop_waits_for_whoever_may_lead(void **state) {
+    (void)state;
+    struct health_stop_request request = {.name = "c", .age_ms_max = 100};
+    report.members[2].digest_age_ms = 101;
+    report.members[1].digest.leader = 3;
+    assert_false(approves(&request));
+    report.members[1].digest.leader = 0;
+    assert_false(approves(&request));
+    report.members[2].is_connected = false;
+    assert_true(approves(&request));
+}
+
+static void a_stop_waits_for_entries_that_may_change_the_voters(void **state) {
+    (void)state;
+    struct health_stop_request request = {.name = "b", .age_ms_max = 100};
+    report.members[1].digest.log.last = 7;
+    assert_false(approves(&request));
+    report.members[0].digest.log.commit = 7;
+    report.members[1].digest.log.last = 900; /* written after the question */
+    assert_true(approves(&request));
+}
+
+static void a_node_that_cannot_catch_up_may_stop(void **state) {
+    (void)state;
+    struct health_stop_request request = {.age_ms_max = 100};
+    report.members[1].digest.log.last = 7;
+    assert_false(approves(&request));
+    report.members[0].digest.is_ready = false;
+    assert_true(approves(&request));
+}
+
 #define TEST(name) cmocka_unit_test_setup(name, given_three_healthy_voters)
 
 int main(void) {
@@ -162,6 +209,10 @@ int main(void) {
         TEST(a_promotion_is_awaited_until_it_is_committed),
         TEST(nobody_may_stop_while_the_voters_change),
         TEST(an_old_digest_does_not_allow_a_stop),
+        TEST(a_digest_that_was_in_flight_does_not_allow_a_stop),
+        TEST(a_stop_waits_for_whoever_may_lead),
+        TEST(a_stop_waits_for_entries_that_may_change_the_voters),
+        TEST(a_node_that_cannot_catch_up_may_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
