@@ -482,22 +482,32 @@ static bool differ(const struct placement *p) {
     return least_us != NODE_UNKNOWN && most_us >= least_us + GAIN_US;
 }
 
-static struct move find_move(struct placement *p, const struct placement_view *view) {
+static struct move find_planned_move(struct placement *p, const struct placement_view *view,
+                                     const struct placement_place *leader) {
     uint64_t retry_ms = p->config.wait_ms * RETURN_PARTS / PARTS;
-    const struct placement_place *leader = find_place(p, view->leader);
-    struct move move = leader ? move_to_rescue(p, view, leader) : (struct move){0};
-    if (move.place || !leader || view->wish->mode == PLACEMENT_OFF)
-        return move;
     const struct placement_place *held = find_place(p, view->held);
     struct placement_view policy = *view;
     if (held != leader && (!held || held->well_at_ms == 0))
         policy.held = 0;
-    move = move_by_policy(p, &policy);
+    struct move move = move_by_policy(p, &policy);
     if (count_served(move.place) < count_served(leader))
         return (struct move){0};
     if (move.place && p->attempts > 0)
         move.at_ms = latest(move.at_ms, p->tried_at_ms + double_ms(p, retry_ms, p->attempts - 1));
     return move;
+}
+
+/* A forbidden rescue is only reported, so it gives way to a planned move that is due. */
+static struct move find_move(struct placement *p, const struct placement_view *view) {
+    const struct placement_place *leader = find_place(p, view->leader);
+    if (!leader)
+        return (struct move){0};
+    struct move rescue = move_to_rescue(p, view, leader);
+    if ((rescue.place && !rescue.is_forbidden) || view->wish->mode == PLACEMENT_OFF)
+        return rescue;
+    struct move planned = find_planned_move(p, view, leader);
+    bool is_due = planned.place && planned.at_ms <= view->now_ms;
+    return rescue.place && !is_due ? rescue : planned;
 }
 
 static void report_move(const struct move *move, const struct placement_view *view,

@@ -473,6 +473,19 @@ static void a_pin_forbids_a_rescue_to_other_places(void **state) {
     assert_int_equal(moves, 1);
 }
 
+static void a_forbidden_rescue_does_not_block_the_preferred_pin(void **state) {
+    (void)state;
+    pin("lhr");
+    cut_link(ORD, SIN);
+    london_loses_singapore();
+    assert_rescue_is_blocked();
+    pin("ord,lhr");
+    elapse(HOUR_MS);
+    assert_int_equal(leader, ORD);
+    assert_int_equal(moves, 1);
+    assert_int_equal(report.unserved, city_id(SIN));
+}
+
 static void off_forbids_a_rescue(void **state) {
     (void)state;
     wish.mode = PLACEMENT_OFF;
@@ -585,6 +598,7 @@ int main(void) {
         cmocka_unit_test_setup(a_rescue_needs_a_voter_with_a_quorum, set_up),
         cmocka_unit_test_setup(a_restarting_member_moves_nobody, set_up),
         cmocka_unit_test_setup(a_pin_forbids_a_rescue_to_other_places, set_up),
+        cmocka_unit_test_setup(a_forbidden_rescue_does_not_block_the_preferred_pin, set_up),
         cmocka_unit_test_setup(off_forbids_a_rescue, set_up),
         cmocka_unit_test_setup(a_rescue_overrides_a_transfer_by_hand, set_up),
         cmocka_unit_test_setup(an_old_version_gets_no_leadership_that_it_would_return, set_up),
