@@ -120,6 +120,13 @@ static void stop(struct node *node) {
         node_shut_down(node);
 }
 
+/* One write may commit just before a change of voters takes the quorum away. */
+static void expect_lasting_writes(const char *when) {
+    clients_expect_writes(when);
+    world_elapse(world.election_ms);
+    clients_expect_writes(when);
+}
+
 static void restart_those_that_may_stop(void) {
     for (uint64_t tries = world_between(1, 4); tries > 0; tries--) {
         const struct node *asked = pick_running(UINT64_MAX);
@@ -129,8 +136,19 @@ static void restart_those_that_may_stop(void) {
         world_trace("n%zu says that n%zu may stop", asked->number, subject->number);
         stop(subject);
     }
-    clients_expect_writes("without the members that may stop");
+    expect_lasting_writes("without the members that may stop");
     start_all();
+}
+
+/* A check that always refuses would never stop the writes either. */
+static void restart_in_healthy_cluster(void) {
+    const struct node *asked = pick_running(UINT64_MAX), *subject = pick_running(UINT64_MAX);
+    for (int tries = 0; !may_stop(asked, subject); tries++) {
+        if (tries == 3)
+            world_fail("n%zu never lets n%zu stop", asked->number, subject->number);
+        world_elapse(world.election_ms);
+    }
+    restart_those_that_may_stop();
 }
 
 /* The operator stops as many old voters as the new number of voters tolerates. */
@@ -139,7 +157,7 @@ static void count_on_vote(const struct node *node, uint64_t old_voters) {
     world_trace("n%zu is shown as a voter", node->number);
     for (int count = __builtin_popcountll(old_voters) / 2; count > 0; count--)
         node_crash(pick_running(old_voters));
-    clients_expect_writes("although the new member was shown as a voter");
+    expect_lasting_writes("although the new member was shown as a voter");
     start_all();
 }
 
@@ -302,6 +320,7 @@ static void run_task(void) {
         {"replace a voter", replace_voter, 1, 5, 0},
         {"lose a voter", lose_voter, 3, 5, 0},
         {"restart", restart_those_that_may_stop, 3, 5, 0},
+        {"wait for approval, and restart", restart_in_healthy_cluster, 3, 5, 0},
     };
     const struct task *task;
     int voters = count_voters();
@@ -329,6 +348,7 @@ void operator_run(void) {
     expect(is_healthy, NULL, "a healthy cluster");
     for (int i = 0; i < TASK_COUNT; i++)
         run_task();
+    clients_expect_writes("after the last task");
     if (world.rescue_count > 0)
         world_fail("the leader moves for availability, although no link is broken");
 }
