@@ -141,6 +141,7 @@ def one_round(story, cluster, node, number):
     is_running = story.random.random() < 0.5
     if not is_running:
         expect(node.terminate() == 0)
+    story.plans_corruption = True
     what = damage(story.random, node)
     began = time.monotonic()
     if not is_running:

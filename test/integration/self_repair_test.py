@@ -88,6 +88,7 @@ def another_file_format_is_not_corruption(story):
 
 @test
 def an_assertion_on_a_corrupt_file_counts_as_corruption(story):
+    story.plans_corruption = True
     server = story.server().start()
     server.put("key", b"value")
     server.terminate()

@@ -180,8 +180,7 @@ def one_member_silences_an_old_copy_and_two_end_it(story):
     expect("--rejoin" not in copied.log(), "one alone makes it give up its data")
     expect(copied.is_running())
     cluster["b"].launch()
-    wait_until(lambda: not copied.is_running(), 30, "an end")
-    expect("--rejoin" in copied.log(), copied.log())
+    expect(copied.exit_status(30) > 0 and "--rejoin" in copied.log(), copied.log())
     copied.launch("--rejoin")
     copied.wait_for_log("joining a cluster", 30)
 

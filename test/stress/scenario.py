@@ -153,6 +153,7 @@ class Scenario:
         self._admit(node, is_voter=False)
         self.write(1)
         node.must_run = False
+        node.plan_removal()
         self.cluster.newest = self.cluster.voters[0]
         names = [voter.name for voter in self.cluster.voters]
         self.cluster.until(lambda: self._remove_others(names), f"{node.name} leaves")

@@ -35,6 +35,7 @@ def _enter_namespace():
 
 class Disk:
     def __init__(self, story, megabytes):
+        self.story = story
         self.path = story.directory / f"mount-{len(story._ends)}"
         self.image = self.path.with_suffix(".img")
         self.is_mounted = False
@@ -97,6 +98,9 @@ class Disk:
         return path
 
     def end(self):
+        for server in self.story.servers:
+            if self.path in (server.data_dir, *server.data_dir.parents):
+                server.end()  # or it would exit because its directory is gone
         if self.is_mounted:
             subprocess.run(["umount", "-l", str(self.path)], check=False)
             self.is_mounted = False

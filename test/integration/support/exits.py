@@ -6,7 +6,7 @@ import subprocess
 
 CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE, signal.SIGTRAP,
                  signal.SIGSYS)
-STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT, signal.SIGPWR)
 
 FATAL_SIGNAL = re.compile(rb"fatal signal; this process exits.*|CHECK failed: .*|ERROR: \w+Sanitizer.*")
 # A server that crashes inside LMDB restarts in the same process, so only its log shows the crash.
@@ -40,11 +40,14 @@ class ServerProcess(subprocess.Popen):
                 self._planned_statuses.update((0, -sig))
         super().send_signal(sig)
 
+    def plan_exit(self, status):
+        self._planned_statuses.add(status)
+
     def planned_exit(self, timeout=None):
         """Waits for an exit that the test has provoked, and returns its status for the test to check."""
         status = self.wait(timeout)
         if not is_crash(status):
-            self._planned_statuses.add(status)
+            self.plan_exit(status)
         return status
 
     def has_failed(self):

@@ -87,6 +87,7 @@ def remove(node, ask_whom, seconds=60):
             return True
         _order("RemoveMember", messages.MemberName(name=node.name), ask_whom)
         return False
+    node.plan_removal()
     _until_done(is_removed, f"that {node.name} has left", seconds)
 
 

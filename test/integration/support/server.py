@@ -18,6 +18,7 @@ from support.client import CallFailed, Client, insist
 from support.story import SANITIZERS, SERVER, Skip, expect, observing_since, patient, require, wait_until
 
 PR_SET_CHILD_SUBREAPER = 36
+EXIT_REMOVED = 10
 
 # These pages show the report that a node makes once a second.
 REPORT_PAGES = ("/metrics", "/debug/status")
@@ -123,6 +124,10 @@ class Server:
         """Waits for an exit that the test has provoked; negative: minus the signal that killed it."""
         self.process.planned_exit(patient(seconds))
         return self._wait_until_gone(seconds)
+
+    def plan_removal(self):
+        """The test removes this member, which exits if it learns of that."""
+        self.process.plan_exit(EXIT_REMOVED)
 
     def _wait_until_gone(self, seconds=20):
         status = self.process.wait(timeout=patient(seconds))
