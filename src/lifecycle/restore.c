@@ -227,8 +227,9 @@ static void watch(struct lifecycle *l, const struct lifecycle_survey *survey) {
 }
 
 /* A source may miss the seal for as long as the store lags, and its heartbeat may then take as long
- * again to show. A store that was slow to show the seal gets more time. So does a source of 2.4
- * without heartbeats: it may be running, and objects at its next look. */
+ * again to show. A store that was slow to show the seal gets more time. So does a source with rare
+ * heartbeats. If its leader runs 2.4, it writes none, whatever interval an earlier leader has
+ * stated, and objects only at its next look. */
 static void await_seal(struct lifecycle *l, uint64_t cost) {
     struct lifecycle_restore *r = &l->restore;
     uint64_t began_at_ms = l->archive.began_at_ms;
@@ -242,8 +243,7 @@ static void await_seal(struct lifecycle *l, uint64_t cost) {
         return;
     if (r->seen_at_ms == 0)
         r->seen_at_ms = began_at_ms;
-    bool is_mute = r->source.facts.is_silent_when_idle && r->source.facts.heartbeat_ms == 0;
-    uint64_t beats = 2 + (is_mute ? least(cost, RARE_BEATS) + 1 : 0);
+    uint64_t beats = 2 + (r->source.facts.is_silent_when_idle ? least(cost, RARE_BEATS) + 1 : 0);
     bool has_waited = began_at_ms >= r->sealed_at_ms + beats * beat_ms &&
                       began_at_ms >= r->seen_at_ms + (r->seen_at_ms - r->sealed_at_ms);
     if (has_waited || PLANTED(restore_without_rereading))

@@ -459,14 +459,17 @@ static void a_successor_with_a_new_label_does_not_bring_its_source_back(void **u
 
 static void a_source_without_heartbeats_gets_time_to_object(void **unused) {
     (void)unused;
-    given_lost_cluster(true);
-    node.archive[0].facts.is_silent_when_idle = true;
-    start_all_blank();
-    finish_replay(3);
-    elapse(80 * RETRY_MS);
-    assert_false(has_done(LIFECYCLE_ACTION_INSTALL_BACKUP));
-    elapse(LONG_MS);
-    assert_true(has_done(LIFECYCLE_ACTION_INSTALL_BACKUP));
+    for (int was_rolled_back = 0; was_rolled_back < 2; was_rolled_back++) {
+        given_lost_cluster(true);
+        node.archive[0].facts.is_silent_when_idle = true;
+        node.archive[0].facts.heartbeat_ms = was_rolled_back ? BEAT_MS : 0;
+        start_all_blank();
+        finish_replay(3);
+        elapse(80 * RETRY_MS);
+        assert_false(has_done(LIFECYCLE_ACTION_INSTALL_BACKUP));
+        elapse(LONG_MS);
+        assert_true(has_done(LIFECYCLE_ACTION_INSTALL_BACKUP));
+    }
 }
 
 static void a_seal_is_withdrawn_if_the_source_returns_or_the_restore_ends(void **unused) {
