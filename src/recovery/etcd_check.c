@@ -19,14 +19,9 @@
  * large as etcd's database. */
 #define TRIAL_SPACE_FACTOR 3
 
-static void ignore_warning(void *context, const char *text) {
-    (void)context;
-    (void)text;
-}
-
 bool recovery_etcd_members(const char *directory, const char *wal_dir,
                            struct node_conversion *ret_members) {
-    const struct recovery_sources sources = {.wal_dir = wal_dir, .warn = ignore_warning};
+    const struct recovery_sources sources = {.wal_dir = wal_dir};
     struct failure failure = {0};
     struct recovery r = {.sources = &sources, .failure = &failure};
     struct etcd_member member = {0};

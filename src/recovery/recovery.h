@@ -26,7 +26,7 @@ struct recovery_sources {
     uint64_t reserve_bytes; /* in place: what the stores preallocate when they open */
     struct backup_archive *backup; /* adds its entries to data directories; NULL: none */
     void *context;
-    void (*warn)(void *context, const char *text);
+    void (*warn)(void *context, const char *text); /* may be NULL */
     void (*progress)(void *context, uint64_t done_bytes,
                      uint64_t total_bytes); /* total 0: unknown */
 };

@@ -19,7 +19,8 @@ void recovery__warn(const struct recovery *r, const char *format, ...) {
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    r->sources->warn(r->sources->context, text);
+    if (r->sources->warn)
+        r->sources->warn(r->sources->context, text);
 }
 
 enum status recovery__loss(struct recovery *r, enum status status, bool is_accepted,

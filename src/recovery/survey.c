@@ -39,21 +39,13 @@ void recovery__mark_converted(const char *directory) {
     (void)close(folder);
 }
 
-static void ignore_warning(void *context, const char *text) {
-    (void)context;
-    (void)text;
-}
-
 /* Reads etcd's log, which stays the same if etcd has started without a quorum. */
 static enum node_member_folder compare_member(const char *directory, const char *wal_dir,
                                               const struct node_etcd_log *converted,
                                               enum recovery_stamp stamp) {
     char member[PATH_MAX];
     const char *path = recovery__join(directory, "member", member);
-    const struct recovery_sources sources = {.paths = &path,
-                                             .count = 1,
-                                             .wal_dir = wal_dir,
-                                             .warn = ignore_warning};
+    const struct recovery_sources sources = {.paths = &path, .count = 1, .wal_dir = wal_dir};
     struct failure ignored = {0};
     struct recovery r = {.sources = &sources, .failure = &ignored};
     bool is_readable = recovery__identify_etcd(&r) == STATUS_OK;
@@ -160,6 +152,12 @@ enum status recovery_survey(const char *directory, const char *wal_dir, unsigned
     if (d.fingerprint == 0 && errno != ENOENT && errno != ENOTDIR)
         return FAILURE(failure, STATUS_IO, "%s/" RECOVERY_ETCD_DATABASE ": %s", directory,
                        strerror(errno));
+    if (d.fingerprint == 0 && !d.has_stores && !d.has_aside && !(flags & NODE_FLAG_REJOIN) &&
+        recovery__has(directory, "member/wal"))
+        return FAILURE(failure, STATUS_PRECONDITION,
+                       "%s has a WAL of etcd, but " RECOVERY_ETCD_DATABASE " is missing. Put that "
+                       "file back, or move member/ away to start without etcd's data",
+                       directory);
     enum status status = recovery__read_record(directory, &d.record, failure);
     if (status != STATUS_OK)
         return status;

@@ -48,6 +48,16 @@ def a_server_converts_the_directory_of_a_single_etcd_once(story):
 
 
 @test
+def the_wal_of_etcd_without_its_database_starts_no_empty_store(story):
+    server = story.server()
+    member = unpack("etcd-3.7", server.data_dir) / "member"
+    database = (member / "snap/db").rename(story.directory / "db")
+    expect(server.launch().exit_status() == 2 and "member/snap/db is missing" in server.log())
+    database.rename(member / "snap/db")
+    expect("kvs" in ask(connect(server), 'root:r@KV/Range key:"!" range_end:"~"'))
+
+
+@test
 def the_first_login_after_a_conversion_gets_a_valid_token(story):
     """The first leader chooses the signing key. A slow disk lets the login arrive before it is committed."""
     require_strace()
