@@ -169,11 +169,16 @@ static bool names_another_cluster(const struct lifecycle *l) {
     return has_changed && l->config.name_count > 1 && 2 * known <= l->config.name_count;
 }
 
+/* Operators often delete member/ only after the new flag alone has had no effect. So the record
+ * keeps the old names, and the flag still counts as new at a later start. */
 void lifecycle__check_deletion(struct lifecycle *l) {
     l->lacks_member &= l->status.cluster_id != 0;
-    if (l->lacks_member && l->status.has_been_member && l->status.outside_index == 0 &&
-        names_another_cluster(l))
+    if (!l->status.has_been_member || l->status.outside_index != 0 || !names_another_cluster(l))
+        return;
+    if (l->lacks_member)
         lifecycle__stop(l, LIFECYCLE_REASON_OTHER_CLUSTER);
+    else if (l->record.names_hash != 0)
+        l->names_hash = l->record.names_hash;
 }
 
 bool lifecycle__is_added_again(const struct lifecycle *l) {

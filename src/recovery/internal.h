@@ -104,9 +104,9 @@ enum recovery_stamp {
     RECOVERY_STAMP_SAME_SIZE, /* with another time, as after `cp -r` */
 };
 
-/* Adds the marker files of an older version to `record`. False: there are none. */
+/* Adds the marker files of an older version to `record`. False: none has to be removed. */
 bool recovery__read_markers(const char *directory, struct node_record *record,
                             enum recovery_stamp *ret_stamp);
-bool recovery__remove_markers(int folder);
+bool recovery__remove_markers(int folder, const struct node_record *record);
 
 #endif

@@ -16,7 +16,7 @@
 #define REJOINING "rejoining"
 #define TEXT_BYTES_MAX ((size_t)96)
 
-static const char *const markers[] = {CONVERTING, SUPERSEDED, MEMBER, FORCED, GIVEN_UP, REJOINING};
+static const char *const markers[] = {CONVERTING, SUPERSEDED, MEMBER, GIVEN_UP, REJOINING};
 
 /* Version 2.1 ignored member/ and left no marker. The lock file dates from its first start. */
 static bool was_ignored(const char *directory, const struct stat *database) {
@@ -72,9 +72,14 @@ bool recovery__read_markers(const char *directory, struct node_record *record,
     return false;
 }
 
-bool recovery__remove_markers(int folder) {
+static bool remove_marker(int folder, const char *name) {
+    return unlinkat(folder, name, 0) == 0 ? fsync(folder) == 0 : errno == ENOENT;
+}
+
+/* FORCED stays while the flag is set. Otherwise a rollback to 2.4 would split the cluster. */
+bool recovery__remove_markers(int folder, const struct node_record *record) {
     for (size_t i = 0; i < sizeof markers / sizeof *markers; i++)
-        if (unlinkat(folder, markers[i], 0) == 0 ? fsync(folder) != 0 : errno != ENOENT)
+        if (!remove_marker(folder, markers[i]))
             return false;
-    return true;
+    return (record->obeyed_flags & NODE_FLAG_FORCE_NEW_CLUSTER) || remove_marker(folder, FORCED);
 }

@@ -84,6 +84,9 @@ def the_markers_of_2_4_keep_their_meaning(story):
     server.kill()
     (server.data_dir / "forced").touch()
     expect(IGNORED in server.start("--force-new-cluster").log())
+    server.kill()
+    expect((server.data_dir / "forced").exists(), "after a rollback, 2.4 would obey the flag again")
+    expect(not (server.start().data_dir / "forced").exists())
 
 
 @test
@@ -109,6 +112,7 @@ def a_single_member_is_not_emptied_by_deleting_member(story):
     a, b, c = (Member(story, name) for name in "abc")
     a.run().wait_for_writes().put("key", "value")
     a.kill()
+    a.run(initial_cluster=initial_cluster(a, b, c)).wait_for_writes().kill()  # the flag alone has no effect
     (a.data_dir / "member").unlink()
     for _ in range(2):
         expect(a.run(initial_cluster=initial_cluster(a, b, c)).exit_status() == 2, a.log())
