@@ -2,7 +2,7 @@
  * from the fuzzer: they are applied, or give a named error. */
 #include "support/etcd_reading.h"
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, len_t len);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
 static void apply(const struct etcd_reading *reading, const struct etcd_entry *entry) {
     struct failure failure = {0};
@@ -10,7 +10,7 @@ static void apply(const struct etcd_reading *reading, const struct etcd_entry *e
     CHECK(status == STATUS_OK || (status == STATUS_UNSUPPORTED && *failure.text));
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, len_t len) {
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     struct etcd_reading reading;
     struct etcd_wal wal = {0};
     etcd_reading_init(&reading);

@@ -99,13 +99,16 @@ static enum outcome perform(struct sim_node *node, const struct lifecycle_action
         step(node, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_CLOSED});
         break;
     case LIFECYCLE_ACTION_NONE:
+    case LIFECYCLE_ACTION_WRITE_RECORD: /* test/bootstrap simulates the record */
+    case LIFECYCLE_ACTION_KEEP_ETCD_OUT:
     case LIFECYCLE_ACTION_ADVERTISE:
     case LIFECYCLE_ACTION_START_REPLICA: break;
     case LIFECYCLE_ACTION_GIVE_UP: check_give_up(node); return NEEDS_OPERATOR;
     case LIFECYCLE_ACTION_DISCARD_STATE: return NEEDS_OPERATOR;
     case LIFECYCLE_ACTION_RESTART:
     case LIFECYCLE_ACTION_EXIT: return ENDS;
-    case LIFECYCLE_ACTION_REGAIN:
+    case LIFECYCLE_ACTION_CONVERT:
+    case LIFECYCLE_ACTION_FORCE:
     case LIFECYCLE_ACTION_SET_ASIDE:
     case LIFECYCLE_ACTION_DETACH:
     case LIFECYCLE_ACTION_INSTALL_BACKUP:
@@ -137,7 +140,9 @@ bool sim_process_start(struct sim_node *node, struct store_log_summary *ret_log)
     node->lifecycle = lifecycle_new(&config);
     CHECK(node->lifecycle);
     const struct lifecycle_status *status = lifecycle_status(node->lifecycle);
-    step(node, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_DIRECTORY_OPENED});
+    const struct node_directory directory = {.has_stores = true};
+    step(node, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_DIRECTORY_OPENED,
+                                        .directory = {&directory, &config}});
     if (perform_all(node, ret_log) == GOES_ON) {
         step(node, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STARTED});
         CHECK(perform_all(node, ret_log) == GOES_ON);
