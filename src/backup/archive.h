@@ -142,7 +142,8 @@ MUST_USE enum status backup_replay(struct backup_archive *archive,
                                    const struct backup_target *target,
                                    struct store_restore **ret_restore, uint64_t *ret_at_ms);
 
-/* The revocations, users and roles at the newest point of a cluster, and of those restored from it. */
+/* The revocations, users and roles at the newest point of a cluster, and of those restored from
+ * it. */
 struct backup_decisions;
 
 /* Call it before backup_replay(), as it uses the target's directory for space. What cannot be read

@@ -1,6 +1,6 @@
-/* What operators have decided after the point of a restore. Revocations and protections are carried over, and
- * changes to users and roles are reported. They come from comparing states: the log also holds the
- * commands that were refused, and may have gaps. */
+/* What operators have decided after the point of a restore. Revocations and protections are carried
+ * over, and changes to users and roles are reported. They come from comparing states: the log also
+ * holds the commands that were refused, and may have gaps. */
 #include "backup/replay.h"
 #include "node/restore_settings.h"
 #include "node/revocations.h"

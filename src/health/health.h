@@ -12,7 +12,8 @@
 #include "node/node_report.h"
 #include "raft/raft.h"
 
-/* A status of this age means that the event loop is stalled. An idle loop publishes every second. */
+/* A status of this age means that the event loop is stalled. An idle loop publishes every
+ * second. */
 #define HEALTH_STALL_MS 10000
 
 enum health_verdict {

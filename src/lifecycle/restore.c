@@ -8,8 +8,8 @@
  * source again. A source that starts writes its heartbeat and then looks for a seal, so at least
  * one of the two sees the other.
  *
- * Nodes that have watched the source run, and never met it, are a standby. To them silence may be an
- * outage of the store, so they leave WATCHING only on an operator's word. */
+ * Nodes that have watched the source run, and never met it, are a standby. To them silence may be
+ * an outage of the store, so they leave WATCHING only on an operator's word. */
 #include "lifecycle/internal.h"
 
 #include "base/mix.h"

@@ -19,8 +19,8 @@ MUST_USE enum status mapped_file_open(const char *path, struct mapped_file *ret_
  * before 5.14 does not report such failures. */
 bool mapped_file_load(const struct mapped_file *file);
 
-/* After mapped_file_make_private(), mapped_file_pin() copies a part of the file into memory, so that
- * later writes to the file do not change it. */
+/* After mapped_file_make_private(), mapped_file_pin() copies a part of the file into memory, so
+ * that later writes to the file do not change it. */
 MUST_USE bool mapped_file_make_private(const struct mapped_file *file);
 void mapped_file_pin(struct bytes part);
 

@@ -12,7 +12,8 @@
 #define QUOTA_WARNING_PERCENT 80
 #define QUOTA_REFUSAL_PERCENT 95
 
-/* A compaction in etcd invalidates the pages that a trial reads, which then looks like corruption. */
+/* A compaction in etcd invalidates the pages that a trial reads, which then looks like
+ * corruption. */
 #define TRIAL_ATTEMPTS 3
 
 /* A trial must not fill a disk on which etcd still writes. Its file is at most this many times as

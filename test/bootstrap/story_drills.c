@@ -56,7 +56,7 @@ void story_keep_standby(struct world *w) {
     story_later(w, 180, 300, refuse_production);
 }
 
-/* ---- Production without BACKUP_RESTORE=auto --------------------------------------------------- */
+/* ---- Production without BACKUP_RESTORE=auto -------------------------------------------------- */
 
 static void set_auto(struct world *w, bool is_on) {
     FOR_PRODUCTION(w, m) {

@@ -6,7 +6,6 @@ import http.client
 import os
 import re
 import shlex
-import subprocess
 import time
 
 import grpc

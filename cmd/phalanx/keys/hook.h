@@ -11,8 +11,8 @@
 void cli_hook_run(const char *command, const struct kv_event *event, const struct kv_origin *origin,
                   enum cli_encoding encoding);
 
-/* Runs a shell command with `value` on its stdin. False: it failed, and a line on stderr that begins
- * with `name` says how. */
+/* Runs a shell command with `value` on its stdin. False: it failed, and a line on stderr that
+ * begins with `name` says how. */
 bool cli_shell_run(const char *name, const char *command, struct bytes value,
                    char *const *environment);
 

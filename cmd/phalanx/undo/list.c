@@ -44,7 +44,8 @@ struct listing {
 
 /* ---- Grouping -------------------------------------------------------------------------------- */
 
-/* A run ends before it changes a key again, so each earlier value has a command that restores it. */
+/* A run ends before it changes a key again, so each earlier value has a command that restores
+ * it. */
 static bool continues(const struct group *earlier, const struct group *later) {
     if (!later->is_of_lease && (earlier->kind != later->kind || later->replaced >= earlier->first))
         return false;

@@ -99,8 +99,8 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
     return s->is_over || s->end != CLI_EXIT_OK ? STATUS_ABORTED : STATUS_OK;
 }
 
-/* A compaction keeps the changes of its own revision, but not the previous values. So the watch begins one
- * revision early, and begins again if a compaction may have overtaken it. */
+/* A compaction keeps the changes of its own revision, but not the previous values. So the watch
+ * begins one revision early, and begins again if a compaction may have overtaken it. */
 static void watch(void *context, struct rpc_client *client, uint64_t timeout_ms,
                   struct rpc_outcome *ret_outcome) {
     struct search *s = context;

@@ -1,8 +1,8 @@
 /* Reads past changes, with the values that they replaced, for `history`, `undo` and `export`.
  *
  * The cluster's own history comes first. Compacted revisions come from the backup, in windows from
- * the newest to the oldest, and across restores. The reader records which revisions it has searched,
- * so that no command reports "nothing found" for the others. */
+ * the newest to the oldest, and across restores. The reader records which revisions it has
+ * searched, so that no command reports "nothing found" for the others. */
 #ifndef PHALANX_CLI_PAST_H
 #define PHALANX_CLI_PAST_H
 
@@ -63,15 +63,16 @@ struct cli_past {
 enum cli_exit cli_past_begin(struct cli_past *past);
 enum cli_exit cli_past_live(struct cli_past *past, int64_t from);
 
-/* Begins a walk from `compacted` back to `from`, in the backup of `cluster_id`; 0 selects the running
- * cluster. Read windows while `backup` is CLI_BACKUP_MORE. Both print their errors. */
+/* Begins a walk from `compacted` back to `from`, in the backup of `cluster_id`; 0 selects the
+ * running cluster. Read windows while `backup` is CLI_BACKUP_MORE. Both print their errors. */
 void cli_past_open_backup(struct cli_past *past, uint64_t cluster_id, int64_t from);
 void cli_past_read_window(struct cli_past *past);
 
 /* Whether the next window would make the walk take more than a few seconds. */
 bool cli_past_is_slow(const struct cli_past *past);
 
-/* Whether every revision was searched. A restore leaves a hole in the numbers, so it never is then. */
+/* Whether every revision was searched. A restore leaves a hole in the numbers, so it never is
+ * then. */
 bool cli_past_is_complete(const struct cli_past *past);
 
 /* Says which revisions were searched, and how to search further. */

@@ -1,4 +1,5 @@
-/* undo -revisions: saves the old values in a spool, then reverts each key that is unchanged since. */
+/* undo -revisions: saves the old values in a spool, then reverts each key that is unchanged
+ * since. */
 #include "base/container.h"
 #include "base/prefix.h"
 #include "base/sha256.h"
@@ -257,7 +258,8 @@ static bool read_record(FILE *spool, struct record *ret_record, struct kv_item *
 }
 
 /* Clients do not mark their locks, and registrations can have the same forms. Node's etcd3 revokes
- * the lease when it unlocks or resigns, so its forms, which are the most ambiguous, need no guess. */
+ * the lease when it unlocks or resigns, so its forms, which are the most ambiguous, need no
+ * guess. */
 static bool looks_like_lock(const struct kv_item *item) {
     return kv_item_is_lock(item) && (cli_is_queued(item->key, item->lease) ||
                                      has_prefix(item->key, bytes_of_text("/locks/")));

@@ -1,4 +1,5 @@
-/* The changes from the first undone revision on, by key. It decides which of them `undo` reverts. */
+/* The changes from the first undone revision on, by key. It decides which of them `undo`
+ * reverts. */
 #ifndef PHALANX_CLI_UNDO_TIMELINE_H
 #define PHALANX_CLI_UNDO_TIMELINE_H
 
@@ -26,8 +27,8 @@ void cli_timeline_sort(struct cli_timeline *timeline);
 const struct cli_moment *cli_timeline_next(const struct cli_timeline *timeline,
                                            struct cli_moment moment);
 
-/* A key returns to its state before its last unbroken run of chosen changes. If `moment` begins that
- * run, returns the run's last change, and otherwise NULL. */
+/* A key returns to its state before its last unbroken run of chosen changes. If `moment` begins
+ * that run, returns the run's last change, and otherwise NULL. */
 const struct cli_moment *cli_timeline_run_end(const struct cli_timeline *timeline,
                                               struct cli_moment moment);
 

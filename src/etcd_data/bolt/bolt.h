@@ -61,9 +61,9 @@ MUST_USE enum status bolt_bucket_each(const struct bolt_file *file,
 typedef void bolt_pin(struct bytes part);
 
 /* Freezes the newest transaction in a `view` of a file that another process writes; `shared` keeps
- * following the file. All pages are pinned, except the old pages of the bucket `appended`: they stay
- * valid while the writer only appends to that bucket. False: the writer was faster, or the file is
- * corrupt. */
+ * following the file. All pages are pinned, except the old pages of the bucket `appended`: they
+ * stay valid while the writer only appends to that bucket. False: the writer was faster, or the
+ * file is corrupt. */
 MUST_USE bool bolt_pin_transaction(struct bytes view, struct bytes shared, const char *appended,
                                    bolt_pin *pin);
 

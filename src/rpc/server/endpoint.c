@@ -74,8 +74,8 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
         rpc__integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, LARGE_MESSAGE_BYTES_MAX),
         rpc__integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
         rpc__integer_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, endpoint->is_bulk ? 1 : (int)streams),
-        /* gRPC's own estimate gives each call a window of 4 MiB and more, wanted or not. Only a bulk
-         * connection can afford that, because it has one call at a time. */
+        /* gRPC's own estimate gives each call a window of 4 MiB and more, wanted or not. Only a
+         * bulk connection can afford that, because it has one call at a time. */
         rpc__integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, endpoint->is_bulk),
         rpc__integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)window_bytes),
         /* Each connection keeps its read buffer, which would grow to 4 MiB. */

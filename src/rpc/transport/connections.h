@@ -25,8 +25,8 @@ void rpc__connection_delivered(admission_client client, size_t bytes);
 int rpc__connection_of(grpc_call *call);
 /* Like rpc__connection_of(), but takes gRPC's peer string. */
 int rpc__connection_of_peer(const char *peer);
-/* Visits each socket, accepted or dialed, with the same remote address as a call. gRPC may close the
- * descriptor meanwhile, so `visit` must be harmless to any other file. */
+/* Visits each socket, accepted or dialed, with the same remote address as a call. gRPC may close
+ * the descriptor meanwhile, so `visit` must be harmless to any other file. */
 void rpc__connections_visit(grpc_call *call, void (*visit)(void *context, int fd), void *context);
 /* Shuts down all connections of `owner`, as if the process had exited. Readers close them. */
 void rpc__connections_cut(const void *owner);

@@ -11,8 +11,9 @@ enum rpc__protocol {
     RPC__PROTOCOL_BULK, /* HTTP/2, from a client that asks for one call with a large window */
 };
 
-/* gRPC fixes a connection's window before its first call. So a client asks for RPC__PROTOCOL_BULK in
- * its first bytes: under TLS by this server name, in plaintext by this size of its own window. */
+/* gRPC fixes a connection's window before its first call. So a client asks for RPC__PROTOCOL_BULK
+ * in its first bytes: under TLS by this server name, in plaintext by this size of its own
+ * window. */
 #define RPC__BULK_SERVER_NAME "bulk.phalanx.internal"
 #define RPC__BULK_WINDOW_MARK 0x10b17
 /* Long, because a ping or its response waits behind megabytes. */

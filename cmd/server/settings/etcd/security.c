@@ -181,7 +181,8 @@ void etcd__translate_security(struct etcd__options *o) {
         etcd__set(o, SETTING_HTTP_HOSTS, "host-whitelist", hosts);
 }
 
-/* These variables come from Bitnami's image, not from etcd, so --config-file does not replace them. */
+/* These variables come from Bitnami's image, not from etcd, so --config-file does not replace
+ * them. */
 void etcd__translate_root_password(struct etcd__options *o) {
     const char *password = o->native.variable(o->native.context, "ETCD_ROOT_PASSWORD");
     const char *path = o->native.variable(o->native.context, "ETCD_ROOT_PASSWORD_FILE");
