@@ -270,11 +270,17 @@ static bool is_of_replica(const struct kv_request *request) {
            (request->operation == KV_LEASE_REVOKE && request->lease_index != 0);
 }
 
-/* Whether the request is open to everybody, as the reads are that come before a login. */
+/* `etcdctl endpoint health` lists the alarms, often with a certificate whose name is not a user. */
+static bool is_health_check(const struct kv_request *request) {
+    bool has_certificate = request->caller.user.len != 0 && request->caller.login_revision == 0;
+    return request->operation == KV_ALARM_LIST && has_certificate;
+}
+
+/* Whether the request needs no user, like the reads that come before a login. */
 static bool is_open(const struct kv_machine *m, const struct kv_request *request) {
     bool is_login = request->operation == KV_AUTH_READ &&
                     (request->auth.read == KV_AUTH_LOGIN || request->auth.read == KV_AUTH_STATUS);
-    return !m->auth.is_enabled || is_of_replica(request) || is_login;
+    return !m->auth.is_enabled || is_of_replica(request) || is_login || is_health_check(request);
 }
 
 static enum status check_caller(struct kv_machine *m, const struct kv_request *request,

@@ -336,6 +336,21 @@ static void a_certificate_names_a_user_without_a_login(void **state) {
     assert_string_equal(read_as(r, ann, "w", ""), DENIED);
 }
 
+static const char *list_alarms_as(struct applier *r, struct kv_caller caller) {
+    const struct kv_request request = {.operation = KV_ALARM_LIST, .caller = caller};
+    struct kv_response response;
+    kv_machine_read(r->machine, &request, &response);
+    return say(response);
+}
+
+static void a_certificate_without_a_user_lists_alarms(void **state) {
+    struct applier *r = *state;
+    const struct kv_caller probe = {.user = bytes_of_text("probe")};
+    assert_string_equal(list_alarms_as(r, probe), OK);
+    assert_string_equal(list_alarms_as(r, (struct kv_caller){0}), LOG_IN);
+    assert_string_equal(list_alarms_as(r, as(r, "deleted")), LOG_IN_AGAIN);
+}
+
 /* ---- Changes ------------------------------------------------------------------------------- */
 
 static void root_cannot_be_locked_out(void **state) {
@@ -688,6 +703,7 @@ int main(void) {
         TEST(a_login_ends_with_the_password_and_the_user),
         TEST(a_strict_login_ends_with_any_change),
         TEST(a_certificate_names_a_user_without_a_login),
+        TEST(a_certificate_without_a_user_lists_alarms),
         TEST(root_cannot_be_locked_out),
         TEST(a_deleted_role_is_taken_from_its_users),
         TEST(only_what_changes_something_takes_a_revision),
