@@ -39,6 +39,11 @@ if [ -e /data/log ] || [ -e /data/member ]; then
     exit 2
 fi
 
+if grep -qs 'removed from cluster' /data/member_removal.log; then
+    echo "chart: the preStop hook of Bitnami's chart has removed this member from etcd. If this pod stays unready" \
+        "while another one serves your data, delete the claim data-$POD_NAME, and then this pod."
+fi
+
 [ -e $has_served ] || { join && finish_scale_down; } &
 etcd
 status=$?
