@@ -74,7 +74,7 @@ def one_follower_with_the_password_protects_the_cluster(story: Story) -> None:
     expect(ask(members[0].client(), 'Auth/UserAdd name:"root" password:"older"').startswith("header"))
     follower = next(it for it in members if (status := it.etcd_status()).leader != status.header.member_id)
     follower.kill()
-    (story.directory / "secret").write_text(PASSWORD + "\n")
+    (story.directory / "secret").write_text(PASSWORD + "\r\n", encoding="utf-16")  # as PowerShell does
     follower.settings["ETCD_ROOT_PASSWORD_FILE"] = str(story.directory / "secret")
     expect_never_open(follower.run())
     for member in members:
@@ -85,8 +85,10 @@ def one_follower_with_the_password_protects_the_cluster(story: Story) -> None:
 @test
 def an_unusable_password_stops_the_start(story: Story) -> None:
     (story.directory / "blank").write_text("\n")
+    (story.directory / "binary").write_text("s\0ecret")
     for name, value in (("", "secret" * 13), ("", "two\nsecret lines"), ("", " "), ("_FILE", story.directory),
-                        ("_FILE", story.directory / "blank"), ("_FILE", story.directory / "missing")):
+                        ("_FILE", story.directory / "blank"), ("_FILE", story.directory / "missing"),
+                        ("_FILE", story.directory / "binary")):
         member = Member(story, "a")
         member.settings[f"ETCD_ROOT_PASSWORD{name}"] = str(value)
         expect(member.run().exit_status() == 2 and "ROOT_PASSWORD" in member.log(), value, member.log())

@@ -3,10 +3,13 @@
 #include "server/settings/etcd/internal.h"
 
 #include "base/url.h"
+#include "os/text_file.h"
 #include "server/settings/rules.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <unistd.h>
 
 #define SECOND_NS INT64_C(1000000000)
 
@@ -181,6 +184,20 @@ void etcd__translate_security(struct etcd__options *o) {
         etcd__set(o, SETTING_HTTP_HOSTS, "host-whitelist", hosts);
 }
 
+/* Fails for an empty file, and for a NUL byte, which would cut the text short. */
+static bool read_text(const char *path, char *text, size_t size) {
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    FILE *file = text_file_open(fd);
+    size_t len = fread(text, 1, size - 1, file);
+    text[len] = '\0';
+    bool is_text = !ferror(file) && len > 0 && strlen(text) == len;
+    (void)fclose(file); /* only read from */
+    close(fd);
+    return is_text;
+}
+
 /* These variables come from Bitnami's image, not from etcd, so --config-file does not replace
  * them. */
 void etcd__translate_root_password(struct etcd__options *o) {
@@ -188,12 +205,9 @@ void etcd__translate_root_password(struct etcd__options *o) {
     const char *path = o->native.variable(o->native.context, "ETCD_ROOT_PASSWORD_FILE");
     char text[256] = ""; /* the native parser refuses a password of this length */
     if (path && path[0] != '\0') {
-        FILE *file = fopen(path, "re");
-        if (!file || fread(text, 1, sizeof text - 1, file) == 0 || text[0] == '\0')
+        if (!read_text(path, text, sizeof text))
             snprintf(o->error, sizeof o->error,
-                     "ETCD_ROOT_PASSWORD_FILE names an empty or unreadable file");
-        if (file)
-            (void)fclose(file); /* only read from */
+                     "ETCD_ROOT_PASSWORD_FILE names an empty, binary or unreadable file");
         password = text;
     }
     if (!password || password[0] == '\0')
