@@ -20,9 +20,9 @@ import growth
 import kubernetes_table
 import large_state
 import million
+import paired
 import side_by_side
 import throughput
-import two_builds
 import undo_time
 from servers import Programs
 
@@ -74,7 +74,7 @@ def main():
     results = Results(build / time.strftime("bench-%Y%m%d-%H%M%S.jsonl"))
     programs = Programs(build / "bin", folder)
     keys = number("BENCH_KEYS", 100000)
-    parts = os.environ.get("BENCH_PARTS", "etcd go-client cores bulk consensus throughput footprint cluster "
+    parts = os.environ.get("BENCH_PARTS", "ratios etcd go-client cores bulk consensus throughput footprint cluster "
                                           "backup large neighbors grpc-io pipeline").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
@@ -96,12 +96,10 @@ def main():
             bulk(programs, results, keys)
         if "kubernetes-table" in parts:
             kubernetes_table.measure(programs, results, objects=max(numbers("BENCH_OBJECTS", "150000")))
-        if "builds" in parts:
-            two_builds.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
+        for part in ("ratios", "builds", "grpc-io"):
+            if part in parts:
+                paired.measure(part, programs, results, rounds=number("BENCH_PAIRS", 8),
                                seconds=number("BENCH_SECONDS", 3.0), keys=keys)
-        if "grpc-io" in parts:
-            two_builds.measure_io_paths(programs, results, rounds=number("BENCH_ROUNDS", 5),
-                                        seconds=number("BENCH_SECONDS", 3.0), keys=keys)
         if "consensus" in parts:
             consensus(programs, results)
         if "throughput" in parts:

@@ -1,11 +1,9 @@
-"""What people ask first: three nodes of ours beside three of etcd's, by turns, in one table.
+"""Latency, memory, starts and failover: three nodes of ours beside three of etcd's, by turns, in one table.
 
 Both are asked through etcd's API, by the same client."""
 
 import base64
 import contextlib
-import os
-import subprocess
 import threading
 import time
 from statistics import median
@@ -15,7 +13,7 @@ import failover
 from cluster_use import (BOOTSTRAP, MEMORY, RESTART, RESTARTS, WRITTEN, Use, bootstrapped, fill,
                          measure_restarts, written_by)
 from points import ETCD, OURS
-from rivals import TIMINGS, alone, follower_of, leader_of, makers, rest
+from rivals import TIMINGS, alone, leader_of, makers, rest
 from table import Table, amount
 
 SIZE = 3
@@ -23,29 +21,11 @@ INFLIGHT, CONNECTIONS = 256, 4
 BLANK_TRIES = 2  # besides the clusters that are kept
 WATCHERS, WATCHED_PUTS = 10000, 2000
 GET_RATE = 8000  # per second: etcd reaches it
-SPINNERS_PER_CORE = 2
 
-PUTS = ("put throughput (puts/s)", "put latency, p99 (ms)", "CPU time per put, all nodes (µs)")
-FOLLOWER_PUTS = "put throughput through a follower (puts/s)"
-GETS = ("linearizable get throughput (gets/s)", "get latency, p99 (ms)",
-        "CPU time per get, all nodes (µs)")
 PACED_GETS = f"get latency at {GET_RATE:,} gets/s with random arrivals, p99 (ms)"
-LONE_PUT = "single-client put latency, median (ms)"
-CONTENDED_PUT = f"the same beside {SPINNERS_PER_CORE} busy processes per core (ms)"
 WATCH = f"watch latency, {WATCHERS:,} watchers of separate keys, 1,000 puts/s, p99 (ms)"
 FAILOVER = "failover time after `kill -9` of the leader (ms)"
-NAMES = (*PUTS, FOLLOWER_PUTS, *GETS, PACED_GETS, LONE_PUT, CONTENDED_PUT, MEMORY, WRITTEN, WATCH,
-         BOOTSTRAP, RESTART, FAILOVER)
-
-
-@contextlib.contextmanager
-def busy_processes():
-    """They also end if this process is killed."""
-    command = ["setpriv", "--pdeathsig", "KILL", "sh", "-c", "while :; do :; done"]
-    with contextlib.ExitStack() as stack:
-        for _ in range(SPINNERS_PER_CORE * len(os.sched_getaffinity(0))):
-            stack.callback(stack.enter_context(subprocess.Popen(command)).kill)
-        yield
+NAMES = (PACED_GETS, MEMORY, WRITTEN, WATCH, BOOTSTRAP, RESTART, FAILOVER)
 
 
 class Comparison:
@@ -59,12 +39,6 @@ class Comparison:
         return self.programs.load(door, op, inflight, connections=connections,
                                   **{**self._options, **options})
 
-    def take_busy(self, door, op, names):
-        line = self.load(door, op)
-        figures = (line["ops_per_second"], line["p99_us"] / 1e3, line["server_cpu_us_per_op"])
-        for name, figure in zip(names, figures):
-            self.use.add(door.name, name, figure)
-
     def take_written(self, cluster):
         written_by(self.use, cluster,
                    lambda: self.load(leader_of(cluster), "put", warmup=0, requests=self.use.keys))
@@ -72,13 +46,7 @@ class Comparison:
     def take_round(self, cluster):
         leader, kind = leader_of(cluster), cluster.kind
         rest(cluster)  # straight after puts, etcd's gets are slow
-        self.take_busy(leader, "get", GETS)
         self.use.add(kind, PACED_GETS, self.load(leader, "get", 1000, rate=GET_RATE)["p99_us"] / 1e3)
-        self.use.add(kind, LONE_PUT, self.load(leader, "put", 1)["p50_us"] / 1e3)
-        with busy_processes():
-            self.use.add(kind, CONTENDED_PUT, self.load(leader, "put", 1)["p50_us"] / 1e3)
-        self.take_busy(leader, "put", PUTS)
-        self.use.add(kind, FOLLOWER_PUTS, self.load(follower_of(cluster), "put")["ops_per_second"])
 
     def take_rest(self, cluster, failovers):
         """What takes too long for every round."""
@@ -168,7 +136,7 @@ def measure(programs, results, rounds, seconds, keys, failovers):
             stack.enter_context(bootstrapped(programs, comparison.use, cluster))
             fill(programs, comparison.use, cluster)
             comparison.take_written(cluster)
-        by_turns(both, rounds, "puts and gets", comparison.take_round)
+        by_turns(both, rounds, "paced gets", comparison.take_round)
         by_turns(both, 1, "watchers, restarts and failovers",
                  lambda cluster: comparison.take_rest(cluster, failovers))
     publish(comparison.use)

@@ -17,6 +17,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <time.h>
@@ -61,6 +62,8 @@ struct load {
     struct options options;
     struct rpc_queue *queue;
     struct rpc_client *clients[CONNECTIONS_MAX];
+    struct rpc_credentials *credentials; /* NULL: plaintext */
+    char token[RPC_TOKEN_BYTES_MAX];
     struct lane *lanes;
     struct agenda agenda;
     uint64_t random;   /* which key, and put or get */
@@ -345,14 +348,39 @@ static void address_of(const char *addresses, uint64_t index, char *ret_address,
     snprintf(ret_address, size, "%.*s", (int)strcspn(address, ","), address);
 }
 
+static void log_in(struct load *load) {
+    const char *user = load->options.user;
+    const char *colon = strchr(user, ':');
+    char address[ADDRESS_BYTES_MAX];
+    struct rpc_client *client = NULL;
+    struct rpc_outcome outcome;
+    address_of(load->options.addresses, 0, address, sizeof address);
+    if (!colon || rpc_client_new(address, &client) != STATUS_OK)
+        options_usage("-user NAME:PASSWORD, and -addr host:port");
+    rpc_client_set_credentials(client, load->credentials);
+    rpc_client_login(client, bytes_of(user, (size_t)(colon - user)), bytes_of_text(colon + 1),
+                     load->options.timeout_ms, load->token, &outcome);
+    if (outcome.code != RPC_OK)
+        options_usage("the login failed");
+    rpc_client_free(client);
+}
+
 static void open_clients(struct load *load) {
     const struct options *options = &load->options;
     char address[ADDRESS_BYTES_MAX];
+    char problem[RPC_PROBLEM_BYTES_MAX];
+    if (options->tls.ca_path &&
+        rpc_credentials_new(&options->tls, problem, &load->credentials) != STATUS_OK)
+        options_usage(problem);
+    if (options->user)
+        log_in(load);
     CHECK(rpc_queue_new(&load->queue) == STATUS_OK);
     for (uint64_t i = 0; i < options->connections; i++) {
         address_of(options->addresses, i, address, sizeof address);
         if (rpc_client_new_on(load->queue, address, &load->clients[i]) != STATUS_OK)
             options_usage("-addr: host:port[,host:port...]");
+        rpc_client_set_credentials(load->clients[i], load->credentials);
+        rpc_client_set_token(load->clients[i], load->token);
     }
     load->lanes = calloc(options->inflight, sizeof *load->lanes);
     load->agenda.free = calloc(options->inflight, sizeof *load->agenda.free);
@@ -365,6 +393,7 @@ static void close_clients(struct load *load) {
     for (uint64_t i = 0; i < load->options.connections; i++)
         rpc_client_free(load->clients[i]);
     rpc_queue_free(load->queue);
+    rpc_credentials_free(load->credentials);
     free(load->lanes);
     free(load->agenda.free);
     free(load->message);

@@ -31,6 +31,7 @@ void options_usage(const char *wrong) {
     fputs("usage: phalanx-load [-addr HOST:PORT[,...]] [-target phalanx|etcd|echo]\n"
           "  [-op put|get|mixed|fill] [-inflight N] [-rate N] [-connections N] [-keys N]\n"
           "  [-value-bytes N] [-seconds S | -requests N] [-warmup S] [-timeout MS] [-seed N]\n"
+          "  [-tls-ca FILE [-tls-cert FILE -tls-key FILE]] [-user NAME:PASSWORD]\n"
           "fill puts every key once. -inflight counts over all connections; these take turns at\n"
           "the addresses. With -rate, calls begin at so many random moments a second whatever the\n"
           "answers do, and are timed from these moments, also when -inflight leaves no room yet.\n",
@@ -84,6 +85,10 @@ static void set_option(struct options *options, int option, const char *text) {
     case 'w': options->warmup_s = seconds(text); break;
     case 'd': options->timeout_ms = number(text, 1, 3600000); break;
     case 'e': options->seed = number(text, 1, UINT64_MAX); break;
+    case 'C': options->tls.certificate_path = text; break;
+    case 'K': options->tls.key_path = text; break;
+    case 'A': options->tls.ca_path = text; break;
+    case 'u': options->user = text; break;
     case 'h': options_usage(NULL);
     default: options_usage("no such option");
     }
@@ -113,6 +118,10 @@ struct options options_parse(int argc, char **argv) {
         {"timeout", required_argument, NULL, 'd'},
         {"seed", required_argument, NULL, 'e'},
         {"rate", required_argument, NULL, 'p'},
+        {"tls-cert", required_argument, NULL, 'C'},
+        {"tls-key", required_argument, NULL, 'K'},
+        {"tls-ca", required_argument, NULL, 'A'},
+        {"user", required_argument, NULL, 'u'},
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0},
     };

@@ -2,10 +2,12 @@
 #ifndef PHALANX_BENCH_LOAD_OPTIONS_H
 #define PHALANX_BENCH_LOAD_OPTIONS_H
 
+#include "rpc/client/client.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
-#define CONNECTIONS_MAX 256
+#define CONNECTIONS_MAX 1000
 
 enum op { OP_PUT, OP_GET, OP_MIXED, OP_FILL };
 
@@ -29,6 +31,8 @@ struct options {
     double warmup_s;
     uint64_t timeout_ms;
     uint64_t seed;
+    struct rpc_tls tls; /* without a CA: plaintext */
+    const char *user;   /* NAME:PASSWORD; NULL: no login */
 };
 
 /* Ends the program when asked for help, or with `wrong`. */

@@ -5,8 +5,8 @@
 #   BENCH_KEYS=100000 BENCH_MANY_KEYS=1000000   what is stored
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
 #   BENCH_LEASE_KEYS=1500000         of the lease that is revoked
-#   BENCH_PARTS="etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors grpc-io
-#                pipeline kubernetes"
+#   BENCH_PARTS="ratios etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors
+#                grpc-io pipeline kubernetes"
 #                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
@@ -14,7 +14,9 @@
 #
 # The parts:
 #
-#   etcd         three nodes beside three of etcd: the first table of docs/benchmarks.md
+#   ratios       throughput and cost per request beside etcd, in BENCH_PAIRS=8 paired rounds. BENCH_ROWS
+#                selects rows. It counts system calls if perf is installed
+#   etcd         three nodes beside three of etcd: latency, memory, starts and failover
 #   go-client    the workloads of etcd's performance page, with etcd's Go client; needs Go
 #   cores        CPU time per request by thread, with 1 to 8 gRPC threads, and the model for more cores
 #   bulk         watch fan-out, a compaction under load, and the revocation of a large lease
@@ -36,7 +38,7 @@
 #                BENCH_LOADS="put list compare delete flood stall" through all ways in at once.
 #                BENCH_WAYS="unary pipeline http websocket stream" measures them one by one
 #   grpc-io      the release build on gRPC's older and default I/O code by turns; needs `make bench-dist`
-#   builds       two builds of ours by turns: BENCH_BEFORE is the bin folder of the other one. Only when
+#   builds       the same rows for two builds: BENCH_BEFORE is the bin folder of the other one. Only when
 #                asked for
 #   growth       three nodes of ours with BENCH_GROWTH="100000 1000000 10000000" keys, a column each.
 #                The last one takes ten minutes. Only when asked for
