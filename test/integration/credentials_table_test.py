@@ -58,6 +58,10 @@ class Row:
                 found["open"] = one.works(self.token())
             expect(set(found.values()) == {is_accepted}, self.name, type(one).__name__, found)
 
+    def expect_open(self):
+        """This also keeps the gateway from closing the connections as idle on a slow machine."""
+        expect(all(one.works(self.token()) for one in self.open if not isinstance(one, STREAMS)), self.name)
+
     def expect_expired(self):
         """If the certificate expires during the server's periodic check, the next one closes the rest."""
         calls = [one for one in self.open if not isinstance(one, STREAMS)]
@@ -192,10 +196,13 @@ def certificates_of_your_own_ca(story):
     node.cli("cert", "revoke", issued["file"].cert)
     node.cli("cert", "revoke", "user", "-all")
     rows["file"].expect(False)
+    rows["old"].expect_open()
+    new.expect_open()
     rows["user"].expect(False)
     first.revoke(issued["listed"].cert)
     rows["listed"].expect(False)
     rows["old"].expect(True)
+    new.expect_open()
     trusted.write_text(second.ca.read_text())
     rows["old"].expect(False)
     new.expect(True)
