@@ -81,6 +81,13 @@ def keeps_etcds_endpoints_if_it_cannot_read_the_selector():
     expect(spec_of(objects, "StatefulSet")["selector"]["matchLabels"] == {"app": "kv"})
 
 
+def tells_unknown_members_from_none():
+    for cli, status in (("echo kv-2 ab voter", 0), ("echo kv-3 ab voter", 1), ("false", 2)):
+        script = f"STATEFUL_SET=kv; . ./common.sh; . ./scaling.sh; phalanx() {{ {cli}; }}; remove_members_from 3"
+        done = attempt("bash", "-c", script, cwd=ROOT / CHART / "scripts")
+        expect(done.returncode == status, cli, done)
+
+
 def works_as_a_copy(story):
     copy = shutil.copytree(ROOT / CHART, story.directory / "copy", symlinks=True)
     expect(spec_of(render("monitoring.rules=true,monitoring.podMonitor=true", chart=copy), "PrometheusRule")["groups"])
@@ -135,6 +142,7 @@ def chart_templates(story):
     needs_no_value_that_an_earlier_release_lacks()
     lets_openshift_choose_the_user()
     keeps_etcds_endpoints_if_it_cannot_read_the_selector()
+    tells_unknown_members_from_none()
     works_as_a_copy(story)
     gives_each_release_valid_names_of_its_own()
     sets_what_the_server_accepts(story)

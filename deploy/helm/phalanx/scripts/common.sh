@@ -21,14 +21,15 @@ address_of() { # ordinal
     echo "$STATEFUL_SET-$1.$HEADLESS:2379"
 }
 
-# Prints the members whose pods have this ordinal or a higher one.
+# Prints the members whose pods have this ordinal or a higher one. Fails if they are unknown.
 members_from() { # ordinal
-    local name identity
-    phalanx members -timeout 10s | while read -r name identity _; do
+    local name identity table
+    table=$(phalanx members -timeout 10s) || return
+    while read -r name identity _; do
         if [[ $name =~ ^$STATEFUL_SET-([0-9]+)$ ]] && [ "${BASH_REMATCH[1]}" -ge "$1" ]; then
             echo "id:$identity"
         fi
-    done
+    done <<<"$table"
 }
 
 returns() ( # status port path, of this pod

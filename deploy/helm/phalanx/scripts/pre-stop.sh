@@ -21,7 +21,8 @@ may_stop() {
         remove_members_from "$ordinal"
         return 1 # the server exits once it is removed
     else
-        remove_members_from "$replicas" || return
+        remove_members_from "$replicas"
+        [ $? != 1 ] || return 1 # a wrong password must not block the update that corrects it
     fi
     returns 503 8080 /ok-to-stop || return 0
     say "the cluster cannot spare $POD_NAME yet. If another pod is broken, delete that pod to give it the new values."

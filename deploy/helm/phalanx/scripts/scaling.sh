@@ -22,11 +22,14 @@ wanted_replicas() {
     esac
 }
 
-# Fails if there was a member to remove, so that the caller checks again. The cluster refuses a removal
-# that would cost its quorum.
+# Returns 1 if there was a member to remove, so that the caller checks again, and 2 if the members are
+# unknown. The cluster refuses a removal that would cost its quorum.
 remove_members_from() { # ordinal
     local member members
-    members=$(members_from "$1")
+    members=$(members_from "$1" 2>/dev/null) || {
+        say "cannot list the members to check for a scale-down. Run 'phalanx members' in this pod to see why."
+        return 2
+    }
     for member in $members; do
         say "scaling down: $(phalanx member remove "$member" -timeout 10s 2>&1)"
     done

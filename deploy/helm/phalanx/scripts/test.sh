@@ -4,7 +4,8 @@ set -e
 export PHALANX_ADDR=$SERVICE:2379
 members=$(phalanx members -timeout 30s)
 echo "$members"
-if [ "$(grep -cE '^\S+ +\S+ +(voter|leader) ' <<<"$members")" != "$1" ] || [ -n "$(members_from "$1")" ]; then
+surplus=$(members_from "$1")
+if [ "$(grep -cE '^\S+ +\S+ +(voter|leader) ' <<<"$members")" != "$1" ] || [ -n "$surplus" ]; then
     echo "chart: the cluster should have $1 voters, and no members without a pod"
     exit 1
 fi
