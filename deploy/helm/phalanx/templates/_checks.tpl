@@ -12,6 +12,7 @@ compare with what runs now, so `helm template` skips them.
 {{- $state := dict "root" . "live" $live "pod" $pod "container" (first $pod.containers) "env" (include "phalanx.envOf" $pod | fromJson) -}}
 {{- if hasKey $state.env "PHALANX_ADDR" -}}
 {{- include "phalanx.checkSize" $state -}}
+{{- include "phalanx.checkMaintenance" $state -}}
 {{- else if .Values.takeover.statefulSet -}}
 {{- include "phalanx.checkEtcd" $state -}}
 {{- end -}}
@@ -106,6 +107,13 @@ takeover, the Services would lose their pods.
 {{- end -}}
 {{- if and (not .env.STATEFUL_SET) (le (mul 2 $values.replicas) (int .live.status.readyReplicas)) -}}
 {{- fail (printf "Pods of chart 2.4 do not leave the cluster when they stop, so it would lose its quorum. Upgrade with replicas=%d, and scale down afterward." (int .live.spec.replicas)) -}}
+{{- end -}}
+{{- end }}
+
+{{/* A takeover keeps etcd's policy, and a pod in maintenance never becomes ready. */}}
+{{- define "phalanx.checkMaintenance" -}}
+{{- if and .root.Values.maintenance (eq .live.spec.podManagementPolicy "OrderedReady") (gt (int .root.Values.replicas) 1) -}}
+{{- fail (printf "With the policy OrderedReady, maintenance would start only one pod. Run 'kubectl -n %s delete statefulset %s --cascade=orphan', which keeps the pods and volumes. Then upgrade again, with the size and class of the volumes in storage." .root.Release.Namespace .live.metadata.name) -}}
 {{- end -}}
 {{- end }}
 

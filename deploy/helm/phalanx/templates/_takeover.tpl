@@ -66,8 +66,17 @@ Its members are named under {{ . }}, not {{ include "phalanx.headlessHost" $.roo
 
 {{- define "phalanx.etcdPlacement" -}}
 {{- $values := .root.Values }}
-{{- range $field := list "nodeSelector" "tolerations" "priorityClassName" "topologySpreadConstraints" }}
-{{- if and (get $.pod $field) (not (get $values $field)) }}
+{{- $lacksEntry := dict }}
+{{- range $label, $_ := .pod.nodeSelector }}
+{{- if not (hasKey ($values.nodeSelector | default dict) $label) }}{{ $_ := set $lacksEntry "nodeSelector" true }}{{ end }}
+{{- end }}
+{{- $taints := list }}
+{{- range $values.tolerations }}{{ $taints = append $taints (.key | default "") }}{{ end }}
+{{- range .pod.tolerations }}
+{{- if not (or (has .key $taints) (has "" $taints)) }}{{ $_ := set $lacksEntry "tolerations" true }}{{ end }}
+{{- end }}
+{{- range $field := list "nodeSelector" "tolerations" "priorityClassName" "topologySpreadConstraints" "imagePullSecrets" }}
+{{- if and (get $.pod $field) (or (not (get $values $field)) (get $lacksEntry $field)) }}
 [{{ $field }}] Add --set-json '{{ $field }}={{ get $.pod $field | toJson }}'
 {{- end }}
 {{- end }}
@@ -106,6 +115,12 @@ Its members are named under {{ . }}, not {{ include "phalanx.headlessHost" $.roo
 {{- if not (or $values.serviceAccountName (has (.pod.serviceAccountName | default "default") (list "default" .live.metadata.name))) }}
 [serviceAccountName] Set serviceAccountName={{ .pod.serviceAccountName }}.
 {{- end }}
+{{- /* fsGroup does the work of Bitnami's own init container. */}}
+{{- $kept := list "volume-permissions" }}
+{{- range $values.initContainers }}{{ $kept = append $kept .name }}{{ end }}
+{{- range .pod.initContainers }}{{ if not (has .name $kept) }}
+[initContainers] The init container {{ .name }} would be dropped. To keep it, add it to initContainers.
+{{- end }}{{ end }}
 {{- range rest .pod.containers }}
 [sidecars] The container {{ .name }} would be dropped. To keep it, add it to initContainers with restartPolicy: Always.
 {{- end }}
