@@ -30,7 +30,7 @@
 #define ID_BIT(id) (UINT64_C(1) << (id))
 
 #define FOR_EACH_NODE(name) \
-    for (struct node *name = world.nodes; name < world.nodes + NODES_MAX; name++)
+    for (struct node * (name) = world.nodes; (name) < world.nodes + NODES_MAX; (name)++)
 
 struct disk {
     struct raft_hard_state hard;
