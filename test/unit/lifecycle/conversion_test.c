@@ -107,6 +107,14 @@ static void writes_wait_until_a_majority_of_etcd_votes(void **unused) {
     assert_int_equal(lifecycle_writes(node.l, node.now_ms), NODE_WRITES_OPEN);
 }
 
+static void the_advice_names_the_member_with_the_newest_log(void **unused) {
+    (void)unused;
+    start_converted(converted("vvvvv", 9, 9));
+    meet_member(2, 0, converted("vvvvv", 9, 10));
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND});
+    assert_proposes_nothing("start b once with --force-new-cluster");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_member_waits_for_a_majority_that_has_its_data),
@@ -115,6 +123,7 @@ int main(void) {
         TEST(the_member_that_knows_a_change_to_be_committed_proposes),
         TEST(a_late_member_sets_aside_only_uncommitted_entries),
         TEST(writes_wait_until_a_majority_of_etcd_votes),
+        TEST(the_advice_names_the_member_with_the_newest_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

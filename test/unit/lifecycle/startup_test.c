@@ -1,4 +1,4 @@
-/* The rules of the start-up record that the simulated operator does not reach. */
+/* The rules of the start-up record. */
 #include "lifecycle/fixture.h"
 
 static void given_single_member_of_etcd(void) {
@@ -69,6 +69,33 @@ static void an_ordinary_start_needs_no_disk_space_for_the_record(void **unused) 
     assert_false(has_done(LIFECYCLE_ACTION_WRITE_RECORD));
 }
 
+static void given_member_with_rejoin(void) {
+    given_member("nnn");
+    node.directory.has_stores = true;
+    node.directory.last_index = 20;
+    node.config.flags = NODE_FLAG_REJOIN;
+}
+
+static void a_flag_that_stays_set_acts_once(void **unused) {
+    (void)unused;
+    given_member_with_rejoin();
+    start();
+    assert_true(has_done(LIFECYCLE_ACTION_SET_ASIDE));
+    start();
+    assert_false(has_done(LIFECYCLE_ACTION_SET_ASIDE));
+}
+
+static void a_node_that_has_set_data_aside_proposes_no_empty_cluster(void **unused) {
+    (void)unused;
+    given_member_with_rejoin();
+    start();
+    meet(2, 0, blank);
+    meet(3, 0, blank);
+    elapse(LONG_MS);
+    assert_int_equal(status()->phase, LIFECYCLE_BLANK);
+    assert_int_equal(node.message_count, 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_deleted_member_folder_counts_only_with_new_names),
@@ -76,6 +103,8 @@ int main(void) {
         TEST(etcd_can_start_again_until_the_first_promise),
         TEST(a_conversion_needs_the_member_folder_until_its_commit_point),
         TEST(an_ordinary_start_needs_no_disk_space_for_the_record),
+        TEST(a_flag_that_stays_set_acts_once),
+        TEST(a_node_that_has_set_data_aside_proposes_no_empty_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
