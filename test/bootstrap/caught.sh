@@ -36,7 +36,7 @@ done
 # Each with the seed at which its search begins. The plants that need a long search have directed
 # tests instead, which planted/catchers.txt lists.
 for plant in etcd_minority:1 learner_proposes:1 blank_member_counts:1 \
-    uncommitted_entries_count:1 \
+    uncommitted_entries_count:1 uncommitted_change_counts:1885 yield_committed_entries:2365 \
     stale_conversion_is_kept:1 any_survivor_wins:1 founder_writes_alone:1 \
     promise_before_commit_point:230 advice_forces_this_node:1; do
     if "$1" --etcd --plant "${plant%:*}" --seeds "${plant#*:}..20000" >/dev/null; then
