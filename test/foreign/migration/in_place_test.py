@@ -278,8 +278,8 @@ def a_cluster_that_has_shrunk_to_one_member_serves_at_once(story):
     a, *others = etcd_cluster(story)
     for other in others:
         a.member("Remove", ID=a.members()[other.name].ID)
+        other.exit_status(60)
     acknowledged = put(a, "key")
-    kill_all(others)
     expect_keys(a.switch(), acknowledged)
     expect_members([a])
 
@@ -325,6 +325,7 @@ def a_conversion_resumes_after_a_crash_at_any_step(story):
         wait_until(lambda: not a.is_running() or WAITS in a.log(), 60, "the crash")
         if a.is_running():
             break
+        a.exit_status()
         a.switch().wait_for_log(WAITS, 60)
         a.kill()
         found = Shell("").json("snapshot", "inspect", str(a.data_dir))
