@@ -201,6 +201,7 @@ struct lifecycle_check {
     bool is_held;
     uint64_t held_at_ms;
     uint64_t beat_at_ms;          /* the last visit that wrote a heartbeat */
+    uint64_t watch_until_at_ms;   /* until then, a seal may still follow the last gap */
     uint64_t survey_at_ms;        /* when the whole archive is listed next */
     struct lifecycle_fence fence; /* by the last complete survey */
     struct node_seal objection;   /* the seal that the next visit withdraws */

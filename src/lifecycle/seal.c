@@ -102,7 +102,13 @@ static bool writes_heartbeat(const struct lifecycle *l, bool is_checking) {
     return speaks && (l->config.restores_backup || is_due);
 }
 
-/* A restore needs a silent source, so only a gap in the heartbeats can hide a seal. */
+/* A restore needs a silent source, so only a gap in the heartbeats can hide a seal. A restore that
+ * decided during the gap may write its seal just after it, and die before it withdraws that. */
+static bool has_gap_at(const struct lifecycle *l, uint64_t at_ms) {
+    return l->check.beat_at_ms == 0 ||
+           at_ms > lifecycle__after_beats(l, l->check.beat_at_ms, PAUSE_BEATS);
+}
+
 void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit) {
     const struct lifecycle_check *c = &l->check;
     bool is_checking = c->is_held || l->status.lineage.is_unchecked || c->objection.rank != 0 ||
@@ -114,8 +120,8 @@ void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit) {
     visit->writes_heartbeat = writes_heartbeat(l, is_checking);
     if (visit->withdrawn.rank == 0)
         visit->withdrawn = c->objection;
-    bool has_gap = visit->writes_heartbeat &&
-                   l->now_ms > lifecycle__after_beats(l, c->beat_at_ms, PAUSE_BEATS);
+    bool has_gap =
+        visit->writes_heartbeat && (has_gap_at(l, l->now_ms) || l->now_ms < c->watch_until_at_ms);
     if (surveys && l->now_ms >= c->survey_at_ms && (!c->is_held || is_new || knows_seal(l)))
         visit->scope = NODE_SCOPE_ALL;
     else if (is_checking || has_gap || !c->has_visited)
@@ -185,8 +191,11 @@ void lifecycle__take_check(struct lifecycle *l, const struct lifecycle_survey *s
         !survey->problem && a->visit.scope != NODE_SCOPE_NOTHING && a->began_at_ms >= c->held_at_ms;
     bool was_held = c->is_held;
     c->has_visited = true;
-    if (!survey->problem && a->visit.writes_heartbeat)
+    if (!survey->problem && a->visit.writes_heartbeat) {
+        if (has_gap_at(l, l->now_ms))
+            c->watch_until_at_ms = lifecycle__after_beats(l, l->now_ms, QUIET_BEATS);
         c->beat_at_ms = a->began_at_ms;
+    }
     if (is_current)
         c->is_held = l->status.lineage.is_unchecked = false;
     if (is_whole)

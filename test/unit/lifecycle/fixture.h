@@ -35,7 +35,8 @@ struct node {
     const char *problem; /* of the archive */
     struct node_archived archive[3];
     size_t archive_count;
-    bool is_archive_slow; /* a visit ends only when the test repeats it */
+    uint64_t extra_listing_cost; /* heartbeats by which a full listing is put off */
+    bool is_archive_slow;        /* a visit ends only when the test repeats it */
     struct node_visit visit;
     size_t heartbeat_count;
 
@@ -105,7 +106,8 @@ static inline void visit(const struct node_visit *asked) {
         node.archive[0].seal = asked->written.rank;
     tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_VISITED,
                                   .survey = {node.problem, LABEL, node.archive,
-                                             node.problem ? 0 : node.archive_count, 1}});
+                                             node.problem ? 0 : node.archive_count,
+                                             1 + node.extra_listing_cost}});
 }
 
 static inline void perform(const struct lifecycle_action *action) {

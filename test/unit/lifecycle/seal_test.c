@@ -168,6 +168,18 @@ static void an_idle_cluster_without_auto_writes_rare_heartbeats(void **unused) {
     assert_in_range(node.heartbeat_count, 9, 11);
 }
 
+static void a_leader_looks_for_a_late_seal_after_its_first_heartbeat(void **unused) {
+    (void)unused;
+    given_archived_member();
+    node.config.restores_backup = true;
+    node.extra_listing_cost = 1000;
+    start();
+    lead(2 * BEAT_MS + BEAT_MS / 2, 0);
+    assert_int_equal(node.visit.scope, NODE_SCOPE_SEALS);
+    lead(3 * BEAT_MS, 0);
+    assert_int_equal(node.visit.scope, NODE_SCOPE_NOTHING);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_sealed_cluster_stays_sealed_until_the_archive_says_otherwise),
@@ -180,6 +192,7 @@ int main(void) {
         TEST(a_restarted_cluster_objects_only_if_it_served_when_it_was_sealed),
         TEST(old_volumes_that_start_in_an_outage_are_sealed_unless_they_took_a_write),
         TEST(an_idle_cluster_without_auto_writes_rare_heartbeats),
+        TEST(a_leader_looks_for_a_late_seal_after_its_first_heartbeat),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
