@@ -63,7 +63,7 @@ WORKDIR /src
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates golang-go
 COPY deploy/etcd-image/go.mod deploy/etcd-image/go.sum ./
 RUN GOTOOLCHAIN=auto CGO_ENABLED=0 GOBIN=/tools/bin go install -trimpath -ldflags=-s tool && \
-    mkdir -p /tools/share/doc/etcd && cd /root/go/pkg/mod && \
+    mkdir -p /tools/share/doc/etcd && cd "$(go env GOMODCACHE)" && \
     find . \( -name 'LICENSE*' -o -name 'NOTICE*' \) -type f -exec cp --parents -t /tools/share/doc/etcd {} +
 
 # Like etcd's image, this one has no entry point, volume or health check. Compose files bring their
