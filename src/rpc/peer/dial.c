@@ -206,19 +206,26 @@ static bool retire_if_outdated(struct rpc_dial *dial) {
 }
 
 /* gRPC 1.83 has one timeout for all pings, which is long for the sake of those that size the
- * window. So the keepalive's timeout is enforced here. */
+ * window. So the keepalive's timeout is enforced here, also for a link that has a connection but
+ * does not open. */
 static bool has_timed_out(struct rpc_dial *dial) {
     uint64_t limit_ms = dial->config.keepalive_ms + dial->config.keepalive_timeout_ms;
-    dial->link->silent_ms += CREDENTIALS_MS;
-    return dial->link->silent_ms >= limit_ms &&
-           rpc__congestion_is_silent(dial->link->grpc, limit_ms);
+    struct rpc_link *link = dial->link;
+    if (!link->is_up &&
+        grpc_channel_check_connectivity_state(dial->channel, 0) != GRPC_CHANNEL_READY)
+        return false;
+    link->silent_ms += CREDENTIALS_MS;
+    /* The first tick may come at once after the connection, so it does not count. */
+    if (!link->is_up)
+        return link->silent_ms > limit_ms + CREDENTIALS_MS;
+    return link->silent_ms >= limit_ms && rpc__congestion_is_silent(link->grpc, limit_ms);
 }
 
 static void on_timer(struct rpc__timer *timer) {
     struct rpc_dial *dial = CONTAINER_OF(timer, struct rpc_dial, timer);
     if (dial->retired != NULL && clock_ms() - dial->retired_at_ms >= RETIRED_MS)
         rpc_link_cancel(dial->retired);
-    if (dial->link != NULL && dial->link->is_up && has_timed_out(dial)) {
+    if (dial->link != NULL && has_timed_out(dial)) {
         dial->generation = UINT64_MAX; /* so that the channel is replaced */
     } else if (dial->link != NULL && !dial->link->is_opening && !retire_if_outdated(dial)) {
         rpc__timer_set(dial->queue, timer, CREDENTIALS_MS);
