@@ -325,7 +325,8 @@ static void perform(struct server *s, const struct lifecycle_action *action) {
     case LIFECYCLE_ACTION_CONVERT: server__convert(s, action->is_forced); break;
     case LIFECYCLE_ACTION_FORCE: server__force(s, action->is_converted); break;
     case LIFECYCLE_ACTION_KEEP_ETCD_OUT:
-        check(s, "cannot create the file `proxy`", store_keep_etcd_out(s->directory));
+        check(s, "cannot create the file `proxy`",
+              store_keep_etcd_out(s->directory, s->settings->is_etcd));
         break;
     case LIFECYCLE_ACTION_OPEN_LOG: server__open_log(s, action); break;
     case LIFECYCLE_ACTION_OPEN_STATE: server__open_state(s); break;

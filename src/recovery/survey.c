@@ -65,13 +65,17 @@ static enum node_member_folder compare_member(const char *directory, const char 
     return is_readable && is_same ? NODE_MEMBER_KNOWN : NODE_MEMBER_OTHER;
 }
 
+static bool has_file(const char *directory, const char *name) {
+    char path[PATH_MAX];
+    struct stat info;
+    return stat(recovery__join(directory, name, path), &info) == 0 && S_ISREG(info.st_mode);
+}
+
 static enum node_member_folder find_member(const char *directory, const char *wal_dir,
                                            const struct node_directory *d,
                                            enum recovery_stamp stamp) {
-    char path[PATH_MAX];
-    struct stat info;
     if (d->fingerprint == 0)
-        return stat(recovery__join(directory, "member", path), &info) == 0 && S_ISREG(info.st_mode)
+        return has_file(directory, "member") || has_file(directory, "member/snap")
                    ? NODE_MEMBER_GUARD
                    : NODE_MEMBER_ABSENT;
     bool may_have_run = d->record.etcd.id != 0 && !recovery__has(directory, "proxy");

@@ -101,7 +101,7 @@ def a_member_is_renamed_and_another_is_removed_emptied_and_added(story):
     expect(b.members()["renamed"].ID == before["b"].ID)
     c.kill()
     a.wait_for_writes().member("Remove", ID=before["c"].ID)
-    (c.data_dir / "member").unlink()
+    subprocess.run("rm -rf member/*", shell=True, cwd=c.data_dir, check=True)
     added = a.member("Add", peerURLs=c.peer_urls())
     c.join(a, b).wait_for_log("restarts as a new member", 60)
     expect(c.wait_for_writes().get("key").value == b"value" and a.members()["c"].ID == added.member.ID)
@@ -113,7 +113,7 @@ def a_single_member_is_not_emptied_by_deleting_member(story):
     a.run().wait_for_writes().put("key", "value")
     a.kill()
     a.run(initial_cluster=initial_cluster(a, b, c)).wait_for_writes().kill()  # the flag alone has no effect
-    (a.data_dir / "member").unlink()
+    subprocess.run("rm -rf member/", shell=True, cwd=a.data_dir, check=True)
     for _ in range(2):
         expect(a.run(initial_cluster=initial_cluster(a, b, c)).exit_status() == 2, a.log())
     expect("empty the whole data directory" in a.log() and "without --initial-cluster" in a.log())
