@@ -333,6 +333,8 @@ def a_conversion_resumes_after_a_crash_at_any_step(story):
     story.say(step, "steps")
     expect(files_of(a.data_dir / "member") == before)
     b.switch()
+    a.exit_status(60)  # its next fsync belongs to the commit point
+    a.switch()
     expect_keys(b, acknowledged)
 
 
