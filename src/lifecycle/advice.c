@@ -82,10 +82,10 @@ void lifecycle__advise(const struct lifecycle *l, char text[static LIFECYCLE_TEX
         return;
     if (is_blank && l->aside != 0)
         APPEND(text,
-               ". If no cluster with a majority is left, stop all members, run `phalanx recover "
+               "%s. If no cluster with a majority is left, stop all members, run `phalanx recover "
                "aside-%u -data-dir .` in this data directory, recover each other member too, and "
                "start them",
-               l->aside);
+               *text ? "" : "a leader", l->aside);
     else if (l->standing.etcd.count > 0 || (is_blank && l->has_etcd_data))
         advise_on_conversion(l, text);
 }
