@@ -186,8 +186,19 @@ static void drive(struct load *load, double for_s, uint64_t requests) {
     }
 }
 
+/* Hundreds of connections that open at once fail in this client. */
+static void connect_one_by_one(struct load *load) {
+    for (uint64_t i = 0; i < least(load->options.connections, load->options.inflight); i++) {
+        start(load, &load->lanes[i], now_ns());
+        while (take(load, 1000) == NULL)
+            continue;
+    }
+}
+
 static void run_in_flight(struct load *load) {
     const struct options *options = &load->options;
+    if (options->warmup_s > 0)
+        connect_one_by_one(load);
     for (uint64_t i = 0; i < options->inflight; i++)
         start(load, &load->lanes[i], now_ns());
     drive(load, options->warmup_s, 0);
