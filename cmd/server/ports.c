@@ -44,7 +44,8 @@ static void port_members(void *context, const struct raft_configuration *configu
     struct server *s = context;
     const struct lifecycle_event event = {.kind = LIFECYCLE_EVENT_CONFIGURATION,
                                           .members = {.applied = configuration,
-                                                      .newest = replica_configuration(s->replica)}};
+                                                      .newest = replica_configuration(s->replica),
+                                                      .has_had_leader = s->last_leader != 0}};
     if (server__step(s, event) == STATUS_STALE)
         return;
     audit_members(s, configuration);
@@ -208,7 +209,9 @@ static void on_invited(void *context, uint64_t cluster_id) {
 static void report_absence(struct server *s, enum lifecycle_event_kind kind, raft_index index) {
     const struct raft_configuration *newest = s->replica ? replica_configuration(s->replica) : NULL;
     server__step(s, (struct lifecycle_event){.kind = kind,
-                                             .members = {.index = index, .newest = newest}});
+                                             .members = {.index = index,
+                                                         .newest = newest,
+                                                         .has_had_leader = s->last_leader != 0}});
 }
 
 static void on_outside(void *context, raft_index index) {

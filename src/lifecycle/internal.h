@@ -306,6 +306,8 @@ void lifecycle__give_up(struct lifecycle *l);
 bool lifecycle__has_set_aside(const struct lifecycle *l);
 void lifecycle__regain(struct lifecycle *l);
 void lifecycle__check_deletion(struct lifecycle *l);
+/* A node that a leader still accepts was not removed before its member/ was deleted. */
+void lifecycle__cancel_deletion(struct lifecycle *l);
 void lifecycle__tend_deletion(struct lifecycle *l, bool has_leader);
 /* Whether a removed node is to join again, because an operator has followed etcd's runbook. */
 bool lifecycle__is_added_again(const struct lifecycle *l);

@@ -67,6 +67,18 @@ static void tend(struct lifecycle *l, const struct lifecycle_event *e) {
     lifecycle__tend_advice(l, (struct lifecycle_position){e->tend.last_term, e->tend.last_index});
 }
 
+static enum status follow_membership(struct lifecycle *l, const struct lifecycle_event *e) {
+    if (e->members.has_had_leader)
+        lifecycle__cancel_deletion(l);
+    if (e->kind == LIFECYCLE_EVENT_CONFIGURATION)
+        return lifecycle__configuration(l, e->members.applied, e->members.newest);
+    if (e->kind == LIFECYCLE_EVENT_OUTSIDE)
+        lifecycle__outside(l, e->members.index, e->members.newest);
+    else
+        lifecycle__removed(l, e->members.index, e->members.newest);
+    return STATUS_OK;
+}
+
 static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e) {
     switch (e->kind) {
     case LIFECYCLE_EVENT_DIRECTORY_OPENED:
@@ -103,9 +115,8 @@ static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e
         break;
     case LIFECYCLE_EVENT_CLUSTER_STORED: lifecycle__cluster_stored(l, e->written.is_done); break;
     case LIFECYCLE_EVENT_CONFIGURATION:
-        return lifecycle__configuration(l, e->members.applied, e->members.newest);
-    case LIFECYCLE_EVENT_OUTSIDE: lifecycle__outside(l, e->members.index, e->members.newest); break;
-    case LIFECYCLE_EVENT_REMOVED: lifecycle__removed(l, e->members.index, e->members.newest); break;
+    case LIFECYCLE_EVENT_OUTSIDE:
+    case LIFECYCLE_EVENT_REMOVED: return follow_membership(l, e);
     case LIFECYCLE_EVENT_STATE_OFFERED: return lifecycle__state_offered(l, e->offered_index);
     case LIFECYCLE_EVENT_STATE_INSTALLED: l->is_rebuilt |= e->written.is_done; break;
     case LIFECYCLE_EVENT_VISITED: lifecycle__visited(l, &e->survey); break;

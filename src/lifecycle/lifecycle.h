@@ -275,6 +275,7 @@ struct lifecycle_event {
             const struct raft_configuration *applied; /* CONFIGURATION */
             raft_index index;                         /* OUTSIDE, REMOVED */
             const struct raft_configuration *newest;  /* in the log; NULL: there is no replica */
+            bool has_had_leader;                      /* since this start */
         } members;
         raft_index offered_index;
         struct lifecycle_survey survey;

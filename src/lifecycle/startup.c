@@ -185,13 +185,18 @@ bool lifecycle__is_added_again(const struct lifecycle *l) {
     return l->record.is_member_deleted && l->config.joins_existing && !l->config.is_alone;
 }
 
+void lifecycle__cancel_deletion(struct lifecycle *l) {
+    if (l->status.phase != LIFECYCLE_SERVING || !l->record.is_member_deleted)
+        return;
+    l->record.is_member_deleted = false;
+    write_record(l, false);
+}
+
 void lifecycle__tend_deletion(struct lifecycle *l, bool has_leader) {
-    if (l->status.phase == LIFECYCLE_REMOVED && lifecycle__is_added_again(l)) {
+    if (l->status.phase == LIFECYCLE_REMOVED && lifecycle__is_added_again(l))
         lifecycle__stop(l, LIFECYCLE_REASON_ADDED_AGAIN);
-    } else if (l->status.phase == LIFECYCLE_SERVING && has_leader && l->record.is_member_deleted) {
-        l->record.is_member_deleted = false;
-        write_record(l, false);
-    }
+    else if (has_leader)
+        lifecycle__cancel_deletion(l);
 }
 
 /* ---- Once the node runs ---------------------------------------------------------------------- */

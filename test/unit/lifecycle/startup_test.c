@@ -33,6 +33,22 @@ static void an_old_deletion_does_not_bring_a_removed_member_back(void **unused) 
     assert_int_equal(node.exit_status, SERVER_EXIT_REMOVED);
 }
 
+static void a_leader_cancels_a_deletion_without_waiting_for_a_tick(void **unused) {
+    (void)unused;
+    for (int has_had_leader = 0; has_had_leader < 2; has_had_leader++) {
+        given_single_member_of_etcd();
+        node.config.joins_existing = true;
+        start();
+        node.directory.member = NODE_MEMBER_ABSENT;
+        start();
+        step((struct lifecycle_event){
+            .kind = LIFECYCLE_EVENT_REMOVED,
+            .members = {.index = 21, .newest = &node.members, .has_had_leader = has_had_leader}});
+        assert_int_equal(node.exit_status == SERVER_EXIT_REMOVED, has_had_leader);
+        assert_int_equal(has_done(LIFECYCLE_ACTION_GIVE_UP), !has_had_leader);
+    }
+}
+
 static void etcd_can_start_again_until_the_first_promise(void **unused) {
     (void)unused;
     given_restored(restored(1, 0, 0));
@@ -100,6 +116,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_deleted_member_folder_counts_only_with_new_names),
         TEST(an_old_deletion_does_not_bring_a_removed_member_back),
+        TEST(a_leader_cancels_a_deletion_without_waiting_for_a_tick),
         TEST(etcd_can_start_again_until_the_first_promise),
         TEST(a_conversion_needs_the_member_folder_until_its_commit_point),
         TEST(an_ordinary_start_needs_no_disk_space_for_the_record),
