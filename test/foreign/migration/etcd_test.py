@@ -9,7 +9,7 @@ import shutil
 import histories
 from histories import as_root
 from member import ETCD, IS_3_4, PHALANX, Member, cluster, run, start_all
-from support import Skip, expect, main, test
+from support import NotApplicable, expect, main, test
 from support.contents import ALL, call, contents, expect_equal, files_of, revision_of, watch
 from support.scene import ask, enable
 from support.story import CLI, wait_until
@@ -196,7 +196,7 @@ def a_request_that_only_some_releases_deny_is_refused(story):
 @test
 def what_only_3_4_logs_is_named(story):
     if not IS_3_4:
-        raise Skip("another release")
+        raise NotApplicable("another release")
     etcd = Member(story, "old").start(ETCD, "--enable-v2")
     run("curl", "-sf", "--noproxy", "*", "-XPUT", f"http://{etcd.address}/v2/keys/a", "-dvalue=1")
     etcd.stop()

@@ -9,7 +9,7 @@ import time
 
 import histories
 from member import BIN, ETCD, IS_3_4
-from support import Skip, expect, main, test
+from support import NotApplicable, expect, main, test
 from support.contents import call, contents, expect_equal, files_of
 from support.etcd_member import bootstrap, grow
 from support.scene import ask
@@ -308,7 +308,7 @@ def history_users_and_leases_continue_with_tls_and_a_separate_wal(story):
 @test
 def a_conversion_resumes_after_a_crash_at_any_step(story):
     if IS_3_4:
-        raise Skip("the release makes no difference")
+        raise NotApplicable("the release makes no difference")
     a, b, c = members = etcd_cluster(story)
     a.switch().wait_for_log(WAITS, 60)
     a.go_back().wait_for_writes()
