@@ -95,7 +95,7 @@ def reinstall(release):
     release.run(f"helm install phalanx {CHART} --wait --timeout 15m")
     release.resolve()
     expect(key_of(release) == key)
-    release.expect_voters(3)
+    release.expect_voters(3, is_removing=True)
     node.story.say("a new installation without values has the key and the data, and three voters")
 
 

@@ -134,7 +134,8 @@ class Release:
         pod = f"{self.service}-{ordinal}"
         eventually(lambda: text in self.attempt(f"kubectl logs {pod}").stdout, f"that {pod} logs {text}")
 
-    def expect_voters(self, count):
+    def expect_voters(self, count, is_removing=False):
+        """`is_removing`: the pods remove surplus members after they are ready."""
         names = [f"{self.service}-{i}" for i in range(count)]
         eventually(lambda: sorted(self.pods()) == names, f"{count} pods")
         self.node.kubectl(f"rollout status statefulset {self.service} --timeout 10m")
@@ -143,7 +144,9 @@ class Release:
             listed = json.loads(self.etcdctl("member list -w json"))["members"]
             return sorted("a learner" if one.get("isLearner") else one["name"] for one in listed)
 
-        eventually(lambda: members() == names, f"that the voters are {names}")
+        if is_removing:
+            eventually(lambda: members() == names, f"that the voters are {names}")
+        expect((found := members()) == names, found)
         expect(self.etcdctl("get hello --print-value-only") == "world\n")
 
     @contextlib.contextmanager
