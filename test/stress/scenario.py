@@ -11,11 +11,11 @@ from generator import LEASES
 from nodes import PASSWORD
 from oracle import Secret
 from support import expect
+from support.server import EXIT_REMOVED
 
 AUTH = "/etcdserverpb.Auth/"
 CLUSTER = "/phalanx.v1.ClusterService/"
 USERS = ("root", "worker", "reader", "roleless")
-EXIT_REMOVED = 10
 
 
 class Scenario:

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Runs etcd's black-box suites, tests/common and tests/e2e, with phalanx-etcd in etcd's place.
 
 The suites are the Go module that go.mod names. Each test runs in its own network namespace, which has
@@ -16,6 +16,10 @@ import sys
 import tempfile
 import time
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "integration"))
+
+from support.exits import crash_in
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[3]
@@ -88,8 +92,7 @@ def run(work, test, timeout_s):
     shutil.rmtree(directory)
     output = log.read_text(errors="replace")
     results = re.findall(rf"^--- (PASS|SKIP|FAIL): {name} ", output, re.MULTILINE)
-    has_crashed = "fatal signal; this process exits" in output
-    result = results[-1] if results and not has_crashed else "FAIL"
+    result = results[-1] if results and not crash_in(log.read_bytes()) else "FAIL"
     print(f"{result} {test} {time.monotonic() - started:.0f} s\n", end="", flush=True)  # one write
     return result
 
