@@ -1,5 +1,5 @@
 /* A node's own status. The loop publishes a plain copy, at most once per step of the replica. The
- * gRPC and debug rooms read that copy without asking the loop. It holds only facts:
+ * gRPC and debug modules read that copy without asking the loop. It holds only facts:
  * health/health.h decides what follows from them. */
 #ifndef PHALANX_NODE_STATUS_H
 #define PHALANX_NODE_STATUS_H

@@ -1,5 +1,6 @@
 /* The storage quota. Only a flush shows how much space changes take. Near the quota, flushes
- * therefore come early and writes wait for them, so the state exceeds it by about one request. */
+ * therefore come early and writes wait for them, so the state exceeds it by about one request. The
+ * same holds near the end of the disk's space (headroom.h). */
 #ifndef PHALANX_REPLICA_QUOTA_H
 #define PHALANX_REPLICA_QUOTA_H
 
