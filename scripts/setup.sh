@@ -235,7 +235,8 @@ done
 
 # A third-party source that does not answer makes the update fail although the
 # packages are there; whether they install is what counts.
-apt update || echo "setup: apt-get update reported errors; going on" >&2
+is_updated=true
+apt -o APT::Update::Error-Mode=any update || is_updated=false
 read -ra candidates <<<"${missing[*]//|/ }"
 offers=$(offers_of "${candidates[@]}")
 chosen=()
@@ -245,6 +246,9 @@ for entry in "${missing[@]}"; do
         chosen+=("$package")
     elif [[ " ${browser_packages[*]} " == *" $entry "* ]]; then # Ubuntu has Chromium only as a snap
         echo "setup: apt does not offer $entry, so the dashboard's tests will be skipped" >&2
+    elif [ -z "$offers" ] && ! $is_updated; then
+        echo "setup: apt-get update failed; check the network and apt's sources" >&2
+        exit 1
     elif [[ " ${build_packages[*]} " == *" $entry "* ]]; then
         cannot_build "apt does not offer ${entry//|/ or }"
     else

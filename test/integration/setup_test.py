@@ -54,6 +54,12 @@ def uses_a_container_where_a_native_build_cannot_work(story):
 
 
 @test
+def without_a_network_it_does_not_blame_the_system(story):
+    done, calls = make_run(story, **apt() | {"apt_get": "exit 100", "apt_cache": ""}, docker="")
+    expect(done.returncode == 1 and "check the network" in done.stderr and "docker" not in calls, done, calls)
+
+
+@test
 def without_an_engine_it_says_what_to_do(story):
     for mocks, advice in (({}, "Install Docker or Podman"), ({"docker": "exit 1"}, "Start it")):
         done, calls = make_run(story, **mocks)
