@@ -1,9 +1,11 @@
 """The programs that are measured or that measure: started, watched, stopped by their process."""
 
 import contextlib
+import itertools
 import json
 import os
 import pathlib
+import random
 import resource
 import shutil
 import socket
@@ -14,12 +16,15 @@ import urllib.request
 TICKS_PER_SECOND = os.sysconf("SC_CLK_TCK")
 START_SECONDS = 30
 STOP_SECONDS = 30
+# Below the ephemeral range, where another member's connection could take a port before its server starts.
+PORTS = itertools.cycle(random.sample(range(12000, 32000), 20000))
 
 
 def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
+    for port in PORTS:
+        with contextlib.suppress(OSError), socket.socket() as probe:
+            probe.bind(("127.0.0.1", port))
+            return port
 
 
 def is_open(port):
