@@ -332,6 +332,7 @@ enum status store__segment_make_room(struct store_segment *segment, uint64_t use
 void store__segment_trim(struct store_segment *segment, uint64_t end) {
     if (ftruncate(segment->fd, (off_t)end) == 0)
         segment->size = end;
+    segment->disk_bytes = 0;
 }
 
 void store__segment_punch(struct store_segment *segment, uint64_t offset) {
@@ -339,9 +340,17 @@ void store__segment_punch(struct store_segment *segment, uint64_t offset) {
     if (len > 0)
         (void)fallocate(segment->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                         (off_t)STORE_SEGMENT_HEAD_BYTES, len);
+    segment->disk_bytes = 0;
 }
 
-uint64_t store__segment_disk_bytes(const struct store_segment *segment) {
+/* This runs after every write, so it avoids fstat(). Since Linux 6.13, that call makes the next
+ * write update the file's timestamps, and the sync may then have to write the inode too. */
+uint64_t store__segment_disk_bytes(struct store_segment *segment) {
     struct stat info;
-    return fstat(segment->fd, &info) == 0 ? (uint64_t)info.st_blocks * 512 : 0;
+    uint64_t allocated = atomic_load(&segment->reserve.allocated);
+    bool is_current = segment->reserve.can_allocate && segment->measured_allocated == allocated;
+    if (segment->disk_bytes == 0 || !is_current)
+        segment->disk_bytes = fstat(segment->fd, &info) == 0 ? (uint64_t)info.st_blocks * 512 : 0;
+    segment->measured_allocated = allocated;
+    return segment->disk_bytes;
 }

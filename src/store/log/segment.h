@@ -26,6 +26,9 @@ struct store_segment {
     uint64_t small_bytes; /* in frames below STORE_SEGMENT_LARGE_BYTES since the last larger one */
     unsigned users;       /* readers; guarded by the log's mutex */
     bool is_dropped;      /* the last reader closes it; guarded by the log's mutex */
+    /* The last result of store__segment_disk_bytes(), and `reserve.allocated` at that time. */
+    _Atomic uint64_t disk_bytes; /* 0: to be measured again */
+    uint64_t measured_allocated; /* guarded by the log's mutex */
 };
 
 /* Create an empty file in `folder`, with a durable name. It takes no blocks.
@@ -100,6 +103,7 @@ MUST_USE enum status store__segment_clear(struct store_segment *segment, uint64_
 void store__segment_trim(struct store_segment *segment, uint64_t end);
 void store__segment_punch(struct store_segment *segment, uint64_t offset);
 
-uint64_t store__segment_disk_bytes(const struct store_segment *segment);
+/* The caller holds the log's mutex. */
+uint64_t store__segment_disk_bytes(struct store_segment *segment);
 
 #endif
