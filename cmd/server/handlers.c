@@ -69,6 +69,10 @@ static void on_pause(void *context) {
     event_queue_run_or_wake(&((struct server *)context)->event_queue);
 }
 
+static bool has_work(void *context) {
+    return event_queue_has_events(&((struct server *)context)->event_queue);
+}
+
 struct rpc_handlers server__handlers(struct server *s) {
     return (struct rpc_handlers){.context = s,
                                  .on_request = on_request,
@@ -77,6 +81,7 @@ struct rpc_handlers server__handlers(struct server *s) {
                                  .on_page = on_page,
                                  .on_backup = server__take_backup,
                                  .on_pause = on_pause,
+                                 .has_work = has_work,
                                  .members = {.context = s->members,
                                              .on_change = members_on_change,
                                              .on_list = members_on_list,

@@ -195,6 +195,13 @@ static void give_back(struct event_queue *event_queue, uint64_t deadline_ms) {
     unlock(event_queue);
 }
 
+bool event_queue_has_events(struct event_queue *event_queue) {
+    lock(event_queue);
+    bool has_events = !STAILQ_EMPTY(&event_queue->events);
+    unlock(event_queue);
+    return has_events;
+}
+
 void event_queue_run_or_wake(struct event_queue *event_queue) {
     struct replica_events events;
     lock(event_queue);

@@ -74,6 +74,7 @@ MUST_USE enum status event_queue_put_request(struct event_queue *event_queue,
  * the queue is empty. The caller holds no lock, and the replica must not wait for the caller's
  * thread. */
 void event_queue_run_or_wake(struct event_queue *event_queue);
+bool event_queue_has_events(struct event_queue *event_queue);
 
 /* ---- The loop's ------------------------------------------------------------------------------ */
 

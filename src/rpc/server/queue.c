@@ -191,6 +191,9 @@ static grpc_event poll_event(struct rpc__queue *queue) {
 }
 
 static bool may_gather(struct rpc__queue *queue) {
+    const struct rpc_handlers *handlers = &queue->server->handlers;
+    if (queue->pause_at_us == 0 && handlers->has_work && !handlers->has_work(handlers->context))
+        return false;
     uint64_t now_us = clock_us();
     if (queue->pause_at_us == 0)
         queue->pause_at_us = now_us + GATHER_US_MAX;

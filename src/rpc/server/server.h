@@ -138,6 +138,9 @@ struct rpc_handlers {
     /* On a completion-queue thread, with no lock held: it has handed over all requests that have
      * arrived, or many of them. NULL: nobody needs to know. */
     void (*on_pause)(void *context);
+    /* Whether on_pause() has anything to do. Only then does the thread first look for more
+     * requests. NULL: it always has. */
+    bool (*has_work)(void *context);
     struct rpc_member_handlers members;
     struct rpc_snapshot_handlers snapshots;
     struct rpc_watch_handlers watches;
