@@ -37,4 +37,6 @@ add_subdirectory(cmd)
 include(cmake/install.cmake)
 if(PHALANX_TESTS)
   add_subdirectory(test)
+elseif(EXISTS ${PROJECT_SOURCE_DIR}/test/bench)
+  add_subdirectory(test/bench EXCLUDE_FROM_ALL) # the echo server, on the release build's gRPC
 endif()

@@ -96,7 +96,7 @@ def main():
             bulk(programs, results, keys)
         if "kubernetes-table" in parts:
             kubernetes_table.measure(programs, results, objects=max(numbers("BENCH_OBJECTS", "150000")))
-        for part in ("ratios", "builds", "grpc-io"):
+        for part in ("ratios", "echo", "builds", "grpc-io"):
             if part in parts:
                 paired.measure(part, programs, results, rounds=number("BENCH_PAIRS", 8),
                                seconds=number("BENCH_SECONDS", 3.0), keys=keys)

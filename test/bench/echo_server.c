@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 /* Calls awaited at a time, of each method. */
-#define ARMED 128
+#define ARMED 64
 
 struct method {
     const char *path;
@@ -23,7 +23,10 @@ struct method {
 static struct method methods[] = {
     {.path = "/phalanx.v1.KVService/Get", .is_echo = true},
     {.path = "/phalanx.v1.KVService/Put", .is_echo = false},
+    {.path = "/etcdserverpb.KV/Range", .is_echo = true},
+    {.path = "/etcdserverpb.KV/Put", .is_echo = false},
 };
+#define METHODS (sizeof methods / sizeof methods[0])
 
 struct call {
     const struct method *method;
@@ -77,10 +80,16 @@ static void finish(struct call *call) {
 
 static void start(const char *address) {
     rpc__grpc_init();
-    server = grpc_server_create(NULL, NULL);
+    /* Those of the real server's settings that save CPU time. */
+    grpc_arg list[2 + RPC__GRPC_SERVER_ARGS_MAX] = {
+        rpc__integer_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
+        rpc__integer_arg(RPC__GRPC_DEADLINE_CHECK, 0),
+    };
+    const grpc_channel_args args = {.num_args = 2 + rpc__grpc_server_args(list + 2), .args = list};
+    server = grpc_server_create(&args, NULL);
     queue = grpc_completion_queue_create_for_next(NULL);
     grpc_server_register_completion_queue(server, queue, NULL);
-    for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++)
+    for (size_t i = 0; i < METHODS; i++)
         methods[i].registered =
             grpc_server_register_method(server, methods[i].path, NULL,
                                         GRPC_SRM_PAYLOAD_READ_INITIAL_BYTE_BUFFER, 0);
@@ -99,9 +108,9 @@ int main(int argc, char **argv) {
         return 2;
     }
     start(argv[1]);
-    static struct call calls[2 * ARMED];
-    for (size_t i = 0; i < 2 * ARMED; i++) {
-        calls[i].method = &methods[i % 2];
+    static struct call calls[METHODS * ARMED];
+    for (size_t i = 0; i < METHODS * ARMED; i++) {
+        calls[i].method = &methods[i % METHODS];
         arm(&calls[i]);
     }
     for (;;) {

@@ -19,7 +19,7 @@ import urllib.request
 
 from clusters import Cluster, Member
 from rivals import follower_of, leader_of, rest
-from servers import free_port
+from servers import free_port, is_open
 from table import Table, amount
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
@@ -89,6 +89,14 @@ def cluster_of(programs, kind, command, certificate):
             return b"\netcd_server_is_leader 1\n" in page.read()
 
     return Cluster(kind, list(map(member_of, names)), lambda _: next(filter(is_leader, names), None))
+
+
+def echo_server(programs):
+    """One process that responds at once, in the shape of a cluster."""
+    port = free_port()
+    command = [os.getenv("BENCH_ECHO", programs.bin / "echo_server"), f"127.0.0.1:{port}"]
+    member = Member("echo", port, None, lambda: programs.running("echo", command, port))
+    return Cluster("echo server", [member], lambda _: "echo" if is_open(port) else None)
 
 
 def enable_auth(programs, cluster, certificate):
@@ -182,17 +190,19 @@ def measure_row(programs, results, both, row, rounds, options):
             medians("switches_per_op"), "not counted" if None in calls else " / ".join(map(amount, calls)))
 
 
-def compare(programs, results, rounds, seconds, keys, commands):
-    """`commands` has the two programs by name. The ratio is the first one's throughput over the second's."""
+def compare(programs, results, rounds, seconds, keys, commands, rows=ROWS):
+    """`commands` has the two programs by name; None is the echo server. The ratio is the first over the second."""
+    selected = [row for row in rows if re.search(os.getenv("BENCH_ROWS", ""), row.name)]
     table = Table(" / ".join(commands), "requests/s", "ratio [95 % interval]", "p99 (ms)", "CPU time (µs)",
                   "context switches", "system calls")
     certificate = Authority(programs.folder, f"ca-{free_port()}").issue("bench", "IP:127.0.0.1")
     for is_secure in (False, True):
-        rows = [row for row in ROWS if row.is_secure == is_secure and re.search(os.getenv("BENCH_ROWS", ""), row.name)]
+        rows = [row for row in selected if row.is_secure == is_secure]
         if not rows:
             continue
         with contextlib.ExitStack() as stack:
-            both = [stack.enter_context(cluster_of(programs, kind, command, certificate if is_secure else None))
+            both = [stack.enter_context(cluster_of(programs, kind, command, certificate if is_secure else None)
+                                        if command else echo_server(programs))
                     for kind, command in commands.items()]
             for cluster in both:
                 options = {"keys": keys, **(enable_auth(programs, cluster, certificate) if is_secure else {})}
@@ -208,10 +218,13 @@ def measure(part, programs, results, **options):
     if part == "builds":
         before = [pathlib.Path(os.environ["BENCH_BEFORE"]) / "phalanx-server", "--etcd"]
         compare(programs, results, commands={"after": ours, "before": before}, **options).print()
-    elif part == "ratios" and programs.has_etcd():
-        compare(programs, results, commands={"Phalanx": ours, "etcd": ["etcd"]}, **options).publish()
+    elif part in ("ratios", "echo") and not programs.has_etcd():
+        print(f"bench: the part {part} needs etcd in PATH")
     elif part == "ratios":
-        print("bench: the part ratios needs etcd in PATH")
+        compare(programs, results, commands={"Phalanx": ours, "etcd": ["etcd"]}, **options).publish()
+    elif part == "echo":
+        rows = [row for row in ROWS if row.inflight > 1 and not row.is_secure and not row.uses_follower]
+        compare(programs, results, commands={"echo server": None, "etcd": ["etcd"]}, rows=rows, **options).publish()
     elif b"gRPC 1.51" in subprocess.check_output([ours[0], "--version"]):
         print("bench: this gRPC has one I/O path; `make bench-dist` compares the two of the release build")
     else:

@@ -16,6 +16,8 @@
 #
 #   ratios       throughput and cost per request beside etcd, in BENCH_PAIRS=8 paired rounds. BENCH_ROWS
 #                selects rows. It counts system calls if perf is installed
+#   echo         some of those rows for a gRPC server that does nothing: BENCH_ECHO, or this build's. Only
+#                when asked for
 #   etcd         three nodes beside three of etcd: latency, memory, starts and failover
 #   go-client    the workloads of etcd's performance page, with etcd's Go client; needs Go
 #   cores        CPU time per request by thread, with 1 to 8 gRPC threads, and the model for more cores
