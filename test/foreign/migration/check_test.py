@@ -39,6 +39,25 @@ def a_store_that_outgrows_its_quota_is_refused_until_the_advice_is_followed(stor
 
 
 @test
+def a_disk_without_space_for_the_reserves_is_reported_and_refused(story: Story) -> None:
+    disk = story.disk(400)
+    member = Member(story, "a")
+    member.data_dir = disk.path / "a"
+    put_batch(member.start(ETCD), 0)
+    member.stop()
+    disk.fill("ballast", leave_bytes=6 << 20)
+    check = member.check()
+    expect(check.returncode != 0 and "Extend the volume" in check.stdout, check)
+    before = files_of(member.data_dir / "member")
+    expect(member.launch(PHALANX).process.planned_exit(60) != 0 and "disk" in member.log(), member.log())
+    expect(files_of(member.data_dir / "member") == before)
+    (disk.path / "ballast").unlink()
+    expect(member.check().returncode == 0)
+    put_batch(member.start(PHALANX), 1)
+    expect(call(member.client, 'KV/Range key:"/" range_end:"0" count_only:true').count == 200)
+
+
+@test
 def the_check_sees_one_revision_while_etcd_writes(story: Story) -> None:
     member = Member(story, "a").start(ETCD, "--backend-batch-interval=5ms")
     is_done = threading.Event()

@@ -80,6 +80,8 @@ class Member:
             self.process.kill()
             self.process.wait()
 
+    end = kill
+
     def save(self, *flags):
         path = self.data_dir.with_suffix(".db")
         run(BIN / "etcdctl", "--endpoints", self.address, "--dial-timeout=60s", *flags, "snapshot",
