@@ -97,7 +97,7 @@ foreach(file IN LISTS files)
   phalanx_areas_of(${name} areas)
   set_tests_properties(${name} PROPERTIES
     LABELS "integration;${areas}" TIMEOUT 900 SKIP_RETURN_CODE 77
-    ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONDONTWRITEBYTECODE=1")
+    ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache")
 endforeach()
 
 # One round on this build's server. `make stress` runs longer, on a server with sanitizers.
@@ -105,7 +105,7 @@ add_test(NAME stress/api COMMAND ${PHALANX_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/s
   --seconds 0 --seed 1)
 add_test(NAME stress/heap COMMAND ${PHALANX_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/stress/heap_test.py)
 set_tests_properties(stress/api stress/heap PROPERTIES LABELS stress TIMEOUT 900 SKIP_RETURN_CODE 77
-  ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONDONTWRITEBYTECODE=1")
+  ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache")
 
 # test/fuzz/<name>_fuzz.c with its seeds in test/fuzz/corpus/<name>; a short
 # run each, new inputs stay in the build folder.
