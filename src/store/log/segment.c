@@ -264,6 +264,20 @@ enum status store__segment_open(const char *folder, uint64_t number, bool is_rea
     return status;
 }
 
+/* Leaves `memory` untouched where the file has zeros, as most of its reserve does. */
+static enum status read_nonzero(const struct store_segment *segment, uint64_t from,
+                                uint8_t *memory) {
+    uint8_t piece[64 * KIB];
+    enum status status = STATUS_OK;
+    for (uint64_t at = from; at < segment->size && status == STATUS_OK; at += sizeof piece) {
+        size_t len = (size_t)least(sizeof piece, segment->size - at);
+        status = store__read_at(segment->fd, at, piece, len);
+        if (status == STATUS_OK && !store__is_zero(bytes_of(piece, len)))
+            memcpy(memory + at, piece, len);
+    }
+    return status;
+}
+
 /* The part that is not read takes no memory: calloc() returns pages that are allocated when
  * touched. */
 enum status store__segment_load(struct store_segment *segment, uint64_t from, uint8_t **ret_memory,
@@ -272,8 +286,7 @@ enum status store__segment_load(struct store_segment *segment, uint64_t from, ui
     uint8_t *memory = calloc(1, (size_t)segment->size);
     if (!memory)
         return STATUS_NO_MEMORY;
-    enum status status =
-        store__read_at(segment->fd, from, memory + from, (size_t)(segment->size - from));
+    enum status status = read_nonzero(segment, from, memory);
     if (status != STATUS_OK) {
         free(memory);
         return status;
