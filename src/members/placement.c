@@ -155,6 +155,7 @@ static void price(struct placement *p, const struct placement_view *view) {
         if (view->members[i].digest.sync_p99_us != NODE_UNKNOWN) /* else it had nothing to write */
             place->sync_us =
                 smooth(wait_ms, passed_ms, place->sync_us, view->members[i].digest.sync_p99_us);
+        place->latest_cost_us = placement_cost_us(view, &view->members[i], PLACEMENT_BY_RATE);
         for (enum placement_count count = 0; count < PLACEMENT_COUNTS; count++)
             place->costs_us[count] = smooth(cost_wait_ms, passed_ms, place->costs_us[count],
                                             placement_cost_us(view, &view->members[i], count));
@@ -238,6 +239,7 @@ static void compare(struct placement *p, const struct placement_view *view) {
     const struct placement_place *leader = find_place(p, view->leader);
     for (size_t i = 0; i < p->place_count; i++) {
         struct placement_place *place = &p->places[i];
+        place->is_better_now = leader && saves(leader->latest_cost_us, place->latest_cost_us);
         if (!leader || !is_better(place, leader))
             place->better_at_ms = 0;
         else if (place->better_at_ms == 0)
@@ -249,7 +251,7 @@ static const struct placement_place *find_better(const struct placement *p) {
     const struct placement_place *best = NULL;
     for (size_t i = 0; i < p->place_count; i++) {
         const struct placement_place *place = &p->places[i];
-        if (place->better_at_ms != 0 && place->well_at_ms != 0 &&
+        if (place->better_at_ms != 0 && place->is_better_now && place->well_at_ms != 0 &&
             (!best || place->costs_us[0] < best->costs_us[0]))
             best = place;
     }

@@ -17,6 +17,8 @@
  * The leader moves by itself once all of this holds, where T is `wait_ms`:
  *
  *  - another place has been better by 15 % and 5 ms for T, in both ways, with costs smoothed over T
+ *  - it is still that much better now. Smoothed costs lag behind a fault, and differ between nodes
+ *    that started at different times, so two nodes could each prefer the other
  *  - that voter has been connected, caught up and running for T, and its disk is not slower
  *  - the last change of leader was 2 T ago. This time doubles with each return to a place that the
  *    leader left within 12 T, up to 24 T
@@ -63,6 +65,8 @@ struct placement_place {
     raft_id id;
     uint64_t requests_per_1000s;         /* smoothed, like the costs */
     uint64_t costs_us[PLACEMENT_COUNTS]; /* NODE_UNKNOWN */
+    uint64_t latest_cost_us;             /* by rate, and not smoothed */
+    bool is_better_now;                  /* than the leader's place, by that cost */
     uint64_t sync_us;                    /* of its log; NODE_UNKNOWN: it had nothing to write */
     bool is_slow;                        /* its disk, beside the leader's */
     bool is_behind;                      /* it had not caught up at the last look */

@@ -26,7 +26,9 @@ phalanx_link_rooms(members-sim-planted health replica gossip kv raft ground)
 
 add_test(NAME members/writes_continue_during_changes COMMAND members-sim --seeds 1..200)
 add_test(NAME members/all_serve_despite_broken_links COMMAND members-sim --links --seeds 1..100)
+add_test(NAME members/leader_moves_do_not_starve_a_replacement COMMAND members-sim --seed 2776363990)
 add_test(NAME members/planted_bugs_are_caught
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/caught.sh $<TARGET_FILE:members-sim-planted>)
 set_tests_properties(members/writes_continue_during_changes members/all_serve_despite_broken_links
-  members/planted_bugs_are_caught PROPERTIES LABELS sim TIMEOUT 900)
+  members/leader_moves_do_not_starve_a_replacement members/planted_bugs_are_caught
+  PROPERTIES LABELS sim TIMEOUT 900)

@@ -207,6 +207,17 @@ static void a_burst_moves_nobody(void **state) {
 }
 
 /* Load that changes sides every twenty minutes. */
+static void the_leader_does_not_move_for_a_load_that_has_ended(void **state) {
+    (void)state;
+    given_writes(SIN, 100);
+    elapse(2 * WAIT_MS - 10 * STEP_MS);
+    assert_int_equal(report.better, city_id(SIN));
+    given_writes(SIN, 0);
+    given_writes(LHR, 100);
+    elapse(HOUR_MS);
+    assert_int_equal(moves, 0);
+}
+
 static void the_leader_moves_less_and_less_if_the_load_jumps(void **state) {
     (void)state;
     for (size_t i = 0; i < 36; i++) {
@@ -577,6 +588,7 @@ int main(void) {
         cmocka_unit_test_setup(clients_draw_the_leader_at_93_percent_and_lose_it_at_42, set_up),
         cmocka_unit_test_setup(the_leader_follows_the_sun_once_a_shift, set_up),
         cmocka_unit_test_setup(a_burst_moves_nobody, set_up),
+        cmocka_unit_test_setup(the_leader_does_not_move_for_a_load_that_has_ended, set_up),
         cmocka_unit_test_setup(the_leader_moves_less_and_less_if_the_load_jumps, set_up),
         cmocka_unit_test_setup(in_one_data_centre_nothing_ever_moves, set_up),
         cmocka_unit_test_setup(the_leader_moves_although_a_voter_is_down, set_up),
