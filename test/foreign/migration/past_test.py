@@ -85,7 +85,8 @@ def a_restore_and_a_recovery_and_many_snapshots_of_raft(story: Story) -> None:
 
 @test
 def a_restored_member_that_rejected_one_addition_and_promoted_another(story: Story) -> None:
-    (first,) = start_all(restored(story, start_all(cluster(story)), "a"))
+    (first,) = restored(story, start_all(cluster(story)), "a")
+    first.start(ETCD, "--strict-reconfig-check=false")  # or etcd 3.4.3 never promotes a second voter
     second = Member(story, "b")
     second.cluster = f"{first.cluster},{second.cluster}"
     change = [BIN / "etcdctl", "--endpoints", first.address, "member"]
