@@ -43,8 +43,12 @@ def members_come_from_the_restored_directory(story):
 @test
 def a_node_of_another_name_does_not_serve_alone(story):
     skip_on_etcd("etcd finds itself by its ID")
-    a = restored_members(story)[0]
+    a, b, _ = restored_members(story)
     expect(a.run(name=None).exit_status() == 2 and "has 3 voters" in a.log(), a.log())
+    b.run()
+    a.run(name="a").wait_for_writes().kill()
+    a.run(name="renamed").wait_for_writes()
+    wait_until(lambda: "renamed" in b.members(), 20, "the new name")
 
 
 if __name__ == "__main__":

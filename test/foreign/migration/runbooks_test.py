@@ -122,6 +122,17 @@ def a_renamed_host_publishes_its_name(story):
 
 
 @test
+def a_member_is_renamed_at_its_conversion(story):
+    a, b, c = members = etcd_cluster(story)
+    acknowledged = put(a, "key")
+    kill_all(members)
+    restart([a], name="renamed")
+    for member in (b, c):
+        expect_keys(restart([member])[0], acknowledged)
+    wait_until(lambda: set(c.members()) == {"renamed", "b", "c"}, 60, "the new name")
+
+
+@test
 def the_advice_in_a_half_converted_cluster_keeps_its_writes(story):
     skip_on_etcd("it needs no conversion")
     late, survivor, lost = members = etcd_cluster(story)

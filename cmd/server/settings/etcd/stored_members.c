@@ -105,11 +105,10 @@ static bool names_a_part_of(const struct settings *given, const struct settings 
 }
 
 /* A member whose host was renamed is recognized by its peer URL, and takes its new name. */
-static bool find_self(struct settings *stored) {
+static void rename_self(struct settings *stored) {
     for (size_t i = 0; i < stored->peer_count && !settings__peer_find(stored, stored->node_id); i++)
         if (strcmp(stored->peers_list[i].address, stored->advertise_peer_address) == 0)
             memcpy(stored->peers_list[i].name, stored->node_id, NAME_BYTES_MAX);
-    return settings__peer_find(stored, stored->node_id) != NULL;
 }
 
 void etcd__take_members(struct settings *settings, const struct etcd_database *database,
@@ -117,15 +116,17 @@ void etcd__take_members(struct settings *settings, const struct etcd_database *d
     size_t voters = node_conversion_count(&database->members, NODE_ETCD_VOTER);
     struct settings stored = *settings;
     stored.peer_count = 0;
-    bool is_usable = etcd_database_each_member(database, take_member, &stored) == STATUS_OK &&
-                     find_self(&stored);
+    bool is_read = etcd_database_each_member(database, take_member, &stored) == STATUS_OK;
+    if (!stored.has_cluster) /* before a rename, which the other members do not know */
+        settings__label(&stored, stored.cluster);
+    if (is_converting || settings->is_rejoining) /* a restore needs the names that etcdutl got */
+        rename_self(&stored);
+    bool is_usable = is_read && settings__peer_find(&stored, stored.node_id);
     bool has_moved = strcmp(stored.advertise_peer_address, settings->advertise_peer_address) != 0;
     if (is_usable && ((is_converting && !has_moved) || names_a_part_of(settings, &stored))) {
         *settings = stored;
         settings->bootstrap_expect = least(settings->peer_count, voters);
         settings->bootstrap_problem[0] = '\0';
-        if (!settings->has_cluster)
-            settings__label(settings, settings->cluster);
     } else if (!is_usable && settings_is_alone(settings) && voters > 1) {
         settings->bootstrap_expect = voters;
         snprintf(settings->bootstrap_problem, sizeof settings->bootstrap_problem,
