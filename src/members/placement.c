@@ -155,10 +155,12 @@ static void price(struct placement *p, const struct placement_view *view) {
         if (view->members[i].digest.sync_p99_us != NODE_UNKNOWN) /* else it had nothing to write */
             place->sync_us =
                 smooth(wait_ms, passed_ms, place->sync_us, view->members[i].digest.sync_p99_us);
-        place->latest_cost_us = placement_cost_us(view, &view->members[i], PLACEMENT_BY_RATE);
-        for (enum placement_count count = 0; count < PLACEMENT_COUNTS; count++)
-            place->costs_us[count] = smooth(cost_wait_ms, passed_ms, place->costs_us[count],
-                                            placement_cost_us(view, &view->members[i], count));
+        for (enum placement_count count = 0; count < PLACEMENT_COUNTS; count++) {
+            uint64_t us = placement_cost_us(view, &view->members[i], count);
+            place->costs_us[count] = smooth(cost_wait_ms, passed_ms, place->costs_us[count], us);
+            if (count == PLACEMENT_BY_RATE)
+                place->latest_cost_us = us;
+        }
     }
     p->looked_at_ms = view->now_ms;
 }
@@ -239,7 +241,6 @@ static void compare(struct placement *p, const struct placement_view *view) {
     const struct placement_place *leader = find_place(p, view->leader);
     for (size_t i = 0; i < p->place_count; i++) {
         struct placement_place *place = &p->places[i];
-        place->is_better_now = leader && saves(leader->latest_cost_us, place->latest_cost_us);
         if (!leader || !is_better(place, leader))
             place->better_at_ms = 0;
         else if (place->better_at_ms == 0)
@@ -247,11 +248,13 @@ static void compare(struct placement *p, const struct placement_view *view) {
     }
 }
 
-static const struct placement_place *find_better(const struct placement *p) {
+static const struct placement_place *find_better(const struct placement *p,
+                                                 const struct placement_place *leader) {
     const struct placement_place *best = NULL;
     for (size_t i = 0; i < p->place_count; i++) {
         const struct placement_place *place = &p->places[i];
-        if (place->better_at_ms != 0 && place->is_better_now && place->well_at_ms != 0 &&
+        if (place->better_at_ms != 0 && place->well_at_ms != 0 &&
+            saves(leader->latest_cost_us, place->latest_cost_us) &&
             (!best || place->costs_us[0] < best->costs_us[0]))
             best = place;
     }
@@ -267,8 +270,9 @@ struct move {
     bool is_forbidden; /* by the operator's policy */
 };
 
-static struct move move_to_better(const struct placement *p, const struct placement_view *view) {
-    const struct placement_place *place = find_better(p);
+static struct move move_to_better(const struct placement *p, const struct placement_view *view,
+                                  const struct placement_place *leader) {
+    const struct placement_place *place = find_better(p, leader);
     if (!place)
         return (struct move){0};
     bool goes_back = place->id == p->displaced;
@@ -322,10 +326,11 @@ static bool is_leader_pinned(const struct placement_view *view) {
 }
 
 /* While no pinned place can lead, latency decides. */
-static struct move move_by_policy(const struct placement *p, const struct placement_view *view) {
+static struct move move_by_policy(const struct placement *p, const struct placement_view *view,
+                                  const struct placement_place *leader) {
     const struct placement_place *place = find_pinned(p, view);
     if (!place)
-        return is_leader_pinned(view) ? (struct move){0} : move_to_better(p, view);
+        return is_leader_pinned(view) ? (struct move){0} : move_to_better(p, view, leader);
     return (struct move){.place = place,
                          .since_ms = place->well_at_ms,
                          .at_ms = place->well_at_ms + p->config.wait_ms * PINNED_PARTS / PARTS};
@@ -491,7 +496,7 @@ static struct move find_planned_move(struct placement *p, const struct placement
     struct placement_view policy = *view;
     if (held != leader && (!held || held->well_at_ms == 0))
         policy.held = 0;
-    struct move move = move_by_policy(p, &policy);
+    struct move move = move_by_policy(p, &policy, leader);
     if (count_served(move.place) < count_served(leader))
         return (struct move){0};
     if (move.place && p->attempts > 0)

@@ -66,7 +66,6 @@ struct placement_place {
     uint64_t requests_per_1000s;         /* smoothed, like the costs */
     uint64_t costs_us[PLACEMENT_COUNTS]; /* NODE_UNKNOWN */
     uint64_t latest_cost_us;             /* by rate, and not smoothed */
-    bool is_better_now;                  /* than the leader's place, by that cost */
     uint64_t sync_us;                    /* of its log; NODE_UNKNOWN: it had nothing to write */
     bool is_slow;                        /* its disk, beside the leader's */
     bool is_behind;                      /* it had not caught up at the last look */
