@@ -94,8 +94,7 @@ def cluster_of(programs, kind, command, certificate):
 def echo_server(programs):
     """One process that responds at once, in the shape of a cluster."""
     port = free_port()
-    command = [os.getenv("BENCH_ECHO", programs.bin / "echo_server"), f"127.0.0.1:{port}"]
-    member = Member("echo", port, None, lambda: programs.running("echo", command, port))
+    member = Member("echo", port, None, lambda: programs.echo(port))
     return Cluster("echo server", [member], lambda _: "echo" if is_open(port) else None)
 
 

@@ -198,9 +198,10 @@ class Programs:
         return self.running("phalanx", [self.bin / "phalanx-server"], port, environment,
                              debug_port)
 
-    def echo(self):
-        port = free_port()
-        return self.running("echo", [self.bin / "echo_server", f"127.0.0.1:{port}"], port)
+    def echo(self, port=None):
+        port = port or free_port()
+        program = os.getenv("BENCH_ECHO", self.bin / "echo_server")
+        return self.running("echo", [program, f"127.0.0.1:{port}"], port)
 
     def has_etcd(self):
         return shutil.which("etcd") is not None
