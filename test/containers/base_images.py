@@ -32,8 +32,8 @@ def make_debian(root):
     for folder in UNUSED:
         run("find", root / folder, "-type", "f", "!", "-name", "copyright", "-delete")
     for setting in pathlib.Path("/etc/apt/apt.conf.d").iterdir():
-        if lines := re.findall(r"(?m)^Acquire::.*\n", setting.read_text()):
-            (root / "etc/apt/apt.conf.d" / setting.name).write_text("".join(lines))
+        if lines := re.findall(r"(?m)^Acquire::.*;\n", setting.read_text()):
+            (root / f"etc/apt/apt.conf.d/{setting.name}-of-host").write_text("".join(lines))
     (root / "usr/sbin/policy-rc.d").write_text("#!/bin/sh\nexit 101\n")
     (root / "usr/sbin/policy-rc.d").chmod(0o755)
     certificates = "usr/local/share/ca-certificates"
