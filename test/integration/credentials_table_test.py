@@ -14,6 +14,7 @@ from support.story import CLI, patient, wait_until
 from support.ways_in import CALLS, KEY, STREAMS, Json, tls_context
 
 VERSIONS = (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)
+KEEP_OPEN_S = 20  # the gateway closes a connection that is idle for 75 s
 
 
 class Row:
@@ -22,7 +23,10 @@ class Row:
     def __init__(self, story, node, name, files, token=lambda: None):
         self.story, self.node, self.name, self.token = story, node, name, token
         self.open = []
+        self.kept_open_at = time.monotonic()
+        node.rows.append(self)
         for way in (*CALLS, *STREAMS):
+            keep_rows_open(node)
             for version in VERSIONS:
                 context = tls_context(*files, version=version)
                 first = way(story, node, context)
@@ -31,6 +35,9 @@ class Row:
                 expect(resumed.works(token()) and resumed.socket.session_reused, name, way.__name__, version)
                 self.open += [first, resumed]
         self.sessions = {one: one.socket.session for one in self.open}
+
+    def calls(self):
+        return [one for one in self.open if not isinstance(one, STREAMS)]
 
     def connects(self, like, session):
         try:
@@ -53,27 +60,36 @@ class Row:
             return [one.works(self.token()) for one in streams] == [streams_go_on] * len(streams)
         wait_until(streams_are_right, 10, f"{self.name}: streams go on: {streams_go_on}")
         for one in self.open:
+            keep_rows_open(self.node)
             found = {"new": self.connects(one, None), "resumed": self.connects(one, self.sessions[one])}
             if one not in streams:
                 found["open"] = one.works(self.token())
             expect(set(found.values()) == {is_accepted}, self.name, type(one).__name__, found)
 
     def expect_open(self):
-        """This also keeps the gateway from closing the connections as idle on a slow machine."""
-        expect(all(one.works(self.token()) for one in self.open if not isinstance(one, STREAMS)), self.name)
+        for one in self.calls():
+            expect(one.works(self.token()), self.name, type(one).__name__, "is closed")
 
     def expect_expired(self):
         """If the certificate expires during the server's periodic check, the next one closes the rest."""
-        calls = [one for one in self.open if not isinstance(one, STREAMS)]
-        wait_until(lambda: not any(one.works(None) for one in calls), 10, "that the connections are closed")
+        wait_until(lambda: not any(one.works(None) for one in self.calls()), 10, "that the connections are closed")
         self.expect(False)
+
+
+def keep_rows_open(node):
+    """Checking one row can take long on a slow machine. The requests carry no token, so they renew none."""
+    for row in node.rows:
+        if time.monotonic() > row.kept_open_at + KEEP_OPEN_S:
+            for one in row.calls():
+                one.works(None)
+            row.kept_open_at = time.monotonic()
 
 
 def start(story, *flags, keys="", **settings):
     """The node's cli() is root's."""
     node = keyed.launch(story.server(GRPC_KEEPALIVE_MS=3600000, **settings))  # an idle row answers no ping
     keyed.wait_until_ready(node)
-    node.keys = keys
+    node.keys, node.rows = keys, []
 
     def cli(*words):
         done = ask(story, node, node.keys, *words, *flags, "-timeout", "120s")
