@@ -45,7 +45,8 @@ class SettingsTest(unittest.TestCase):
         self.assertIn("three times", result.stderr)
 
     def test_finds_nothing_to_warn_of_in_the_recipe_of_the_documentation(self):
-        result = run("--check-config", TICK_MS="100", ELECTION="10", HEARTBEAT="3")
+        with tempfile.TemporaryDirectory() as folder:  # only root can create the default, /data
+            result = run("--check-config", DATA_DIR=folder, TICK_MS="100", ELECTION="10", HEARTBEAT="3")
         self.assertEqual((result.returncode, result.stderr), (0, ""))
 
     def test_checks_the_files_that_a_start_would_need(self):
