@@ -35,8 +35,6 @@ install_files() {
     else
         DESTDIR=$root cmake --install "$build" --prefix /usr --strip >/dev/null
     fi
-    move usr/lib/systemd lib/systemd
-    rmdir --ignore-fail-on-non-empty "$root/usr/lib"
     move usr/share/zsh/site-functions usr/share/zsh/vendor-completions
     move usr/share/doc/phalanx/phalanx.env etc/phalanx/phalanx.env
     chmod 600 "$root/etc/phalanx/phalanx.env" # it gets keys; systemd reads it as root
@@ -81,7 +79,7 @@ Description: replicated key-value store on Raft
  than half of them live. An answered write survives any minority of them.
 END
     echo /etc/phalanx/phalanx.env >"$root/DEBIAN/conffiles"
-    (cd "$root" && find usr lib -type f -print0 | sort -z | xargs -0 md5sum) >"$root/DEBIAN/md5sums"
+    (cd "$root" && find usr -type f -print0 | sort -z | xargs -0 md5sum) >"$root/DEBIAN/md5sums"
 }
 
 write_script() { # name [line that also runs without systemd]; the text on stdin

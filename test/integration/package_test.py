@@ -117,7 +117,7 @@ def the_debian_package_installs_and_runs(story):
     expect(f"Package: phalanx\nVersion: {version()}\n" in fields and "libgrpc" in fields, fields)
     root = story.directory / "root"
     run("dpkg-deb", "--extract", package, root)
-    expect_unit_of("/usr", root / "lib/systemd/system/phalanx.service")
+    expect_unit_of("/usr", root / "usr/lib/systemd/system/phalanx.service")
     expect((root / "etc/phalanx/phalanx.env").stat().st_mode & 0o777 == 0o600, "it gets keys")
     node = story.server()
     node.program = str(root / "usr/bin/phalanx-server")
