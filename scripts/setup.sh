@@ -260,4 +260,5 @@ done
 
 echo "setup: installing ${chosen[*]}"
 trap stop_new_services EXIT
-apt install -y --no-install-recommends "${chosen[@]}"
+# dpkg would ask about a configuration file that exists already, and fail without a terminal.
+apt install -y --no-install-recommends -o Dpkg::Options::=--force-confold "${chosen[@]}"
