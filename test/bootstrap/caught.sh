@@ -9,10 +9,12 @@ set -euo pipefail
 simulator=$1
 
 expect_caught() { # mode last-seed plant[:first-seed]...
-    local item plant first
+    local item plant first status
     for item in "${@:3}"; do
         IFS=: read -r plant first <<<"$item"
-        if "$simulator" ${1:+"$1"} --plant "$plant" --seeds "${first:-1}..$2" >/dev/null; then
+        status=0
+        "$simulator" ${1:+"$1"} --plant "$plant" --seeds "${first:-1}..$2" >/dev/null || status=$?
+        if [ "$status" -ne 1 ]; then
             echo "$plant was not caught" >&2
             exit 1
         fi
