@@ -604,7 +604,6 @@ static void a_node_without_an_entry_becomes_blank_once_all_others_are(void **unu
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(every_start_of_a_member_has_its_outcome),
         TEST(a_member_leaves_once_and_only_for_the_newest_configuration),
         TEST(a_corrupt_state_is_fetched_from_a_connected_member),
         TEST(a_node_that_gave_up_its_data_is_no_witness),
@@ -632,6 +631,8 @@ int main(void) {
         TEST(two_nodes_that_have_just_joined_wait_for_a_sole_voter_to_reconnect),
         TEST(a_node_without_an_entry_waits_for_every_voter_of_the_archive),
         TEST(a_node_without_an_entry_becomes_blank_once_all_others_are),
+        /* The slow one is last, because a run with a planted bug ends at its first failure. */
+        TEST(every_start_of_a_member_has_its_outcome),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
