@@ -31,7 +31,8 @@ cmake -S . -B "$folder" -GNinja -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESS
     -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g1 $headers" -DPHALANX_WERROR=ON \
     -DCMAKE_CROSSCOMPILING_EMULATOR="qemu-aarch64;-R;16G;-L;$root" \
     -DPHALANX_UPB_GENERATOR="${PHALANX_UPB_GENERATOR:-$PWD/build/third_party/protoc-gen-upb}" >/dev/null
-cmake --build "$folder" --target phalanx-server phalanx unit-tests -- --quiet
+mapfile -t targets < <(ctest --test-dir "$folder" -N -L unit -R "${TESTS:-.}" | sed -n 's,^ *Test .*: unit/,unit_,p')
+cmake --build "$folder" --target phalanx-server phalanx "${targets[@]}" -- --quiet
 
 mkdir -p "$folder/emulated"
 for program in phalanx-server phalanx; do
