@@ -15,7 +15,7 @@ import threading
 import time
 import traceback
 
-from support import exits
+from support import exits, ssl_errors
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 SERVER = os.environ.get("PHALANX_SERVER", str(ROOT / "build/bin/phalanx-server"))
@@ -305,6 +305,7 @@ def main():
     signal.signal(signal.SIGALRM, _out_of_time)
     if "PHALANX_ROUNDS" not in os.environ:
         signal.alarm(TIME_LIMIT_S)
+    ssl_errors.isolate_connections()
     results = []
     for function in chosen:
         results.append(run(function, seed))
