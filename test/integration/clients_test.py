@@ -10,6 +10,7 @@ import subprocess
 
 from support import Skip, expect, main, test
 from support.cluster import STEADY
+from support.go import go_environment
 from support.pages import PYTHON, Session
 from support.secure_cluster import run_examples
 from support.server import DIE_WITH_THE_TEST
@@ -38,9 +39,8 @@ def grpcurl(story):
     if shutil.which("grpcurl"):
         return shutil.which("grpcurl")
     if not shutil.which("micromamba"):
-        go = subprocess.check_output([ROOT / "test/foreign/tools.sh", "go"], text=True).strip() + "/go"
-        fetched(story, "grpcurl", [go, "install", f"github.com/fullstorydev/grpcurl/cmd/grpcurl@v{GRPCURL}"],
-                env={**os.environ, "GOBIN": str(story.directory)})
+        fetched(story, "grpcurl", ["go", "install", f"github.com/fullstorydev/grpcurl/cmd/grpcurl@v{GRPCURL}"],
+                env={**go_environment(), "GOBIN": str(story.directory)})
         return str(story.directory / "grpcurl")
     install = [ROOT / "test/foreign/tools.sh", "conda", f"grpcurl={GRPCURL}"]
     fetched(story, "grpcurl", install)

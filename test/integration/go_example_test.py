@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 """docs/examples/go, as its first lines say to build it; skipped without Go or its modules."""
 
-import os
 import re
 import shutil
 import subprocess
 import time
 
 from support import expect, main, test
+from support.go import go_environment
 from support.secure_cluster import without_first_node
 from support.story import ROOT, Skip, require
 
@@ -18,8 +18,8 @@ END = time.monotonic() + 800  # a first build compiles gRPC
 def attempt(story, folder, *words, **variables):
     """One command of the recipe."""
     bin_dir = story.directory / "bin"
-    environment = {**os.environ, "GOBIN": str(bin_dir), "GOFLAGS": "-mod=mod", **variables,
-                   "PATH": f"{bin_dir}:{os.environ['PATH']}"}
+    environment = {**go_environment(), "GOBIN": str(bin_dir), **variables,
+                   "PATH": f"{bin_dir}:{go_environment()['PATH']}"}
     try:
         done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True,
                               timeout=max(1, END - time.monotonic()))
@@ -36,8 +36,7 @@ def recipe():
 
 @test
 def the_go_example_builds_and_talks_to_a_server(story):
-    for tool in ("go", "protoc"):
-        require(tool)
+    require("protoc")
     folder = story.directory / "docs/examples/go"
     shutil.copytree(EXAMPLE, folder)
     (story.directory / "proto").symlink_to(ROOT / "proto")
