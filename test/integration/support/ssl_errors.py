@@ -7,13 +7,13 @@ import ctypes
 import functools
 import ssl
 
-_clear_queue = ctypes.CDLL("libcrypto.so.3").ERR_clear_error
-
 
 def _with_empty_queue(method):
+    clear_queue = ctypes.CDLL("libcrypto.so.3").ERR_clear_error
+
     @functools.wraps(method)
     def call(*arguments, **options):
-        _clear_queue()
+        clear_queue()
         return method(*arguments, **options)
     return call
 
