@@ -21,6 +21,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 SERVER = os.environ.get("PHALANX_SERVER", str(ROOT / "build/bin/phalanx-server"))
 CLI = os.environ.get("PHALANX_CLI", str(ROOT / "build/bin/phalanx"))
 
+# Debian installs servers such as haproxy there, but has it only in root's PATH.
+os.environ["PATH"] = os.environ.get("PATH", os.defpath) + ":/usr/sbin"
+
 # What a build with sanitizers needs in an environment made anew.
 SANITIZERS = {key: os.environ[key] for key in ("ASAN_OPTIONS", "TSAN_OPTIONS", "UBSAN_OPTIONS")
               if key in os.environ}
