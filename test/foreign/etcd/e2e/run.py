@@ -32,7 +32,9 @@ NEVER = {
 }
 # These test that large reads delay a watch by at most 150 ms. They run alone and on tmpfs: the limit includes a put's
 # fdatasync, and one stall of a shared disk exceeds it, on etcd too.
-ALONE = "e2e/TestWatchDelayFor"
+WATCH_DELAYS = "e2e/TestWatchDelayFor"
+# The second has 15 s for dozens of logins, each with a bcrypt hash. Beside other tests, that can be too short.
+ALONE = (WATCH_DELAYS, "e2e/TestCtlV3AuthFromKeyPerm")
 ON_TMPFS = ["sh", "-c", 'mount -t tmpfs tmpfs "$TMPDIR" && "$@"', "sh"]
 # The PID namespace ends every process that a test leaves behind.
 ISOLATED = ["unshare", *([] if os.geteuid() == 0 else ["--map-root-user"]), "--net", "--pid", "--kill-child",
@@ -85,7 +87,7 @@ def run(work, test, timeout_s):
     started = time.monotonic()
     with log.open("w") as out, tempfile.TemporaryDirectory() as temporary:
         subprocess.run(
-            [*ISOLATED, *(ON_TMPFS if test.startswith(ALONE) else []),
+            [*ISOLATED, *(ON_TMPFS if test.startswith(WATCH_DELAYS) else []),
              WORK / f"{suite}.test", "-test.v", f"-test.run=^{name}$", f"-test.timeout={timeout_s}s"],
             cwd=directory, stdin=subprocess.DEVNULL, stdout=out, stderr=out, check=False,
             env={**os.environ, "TMPDIR": temporary, "EXPECT_DEBUG": "true"})  # prints the members' logs
