@@ -16,11 +16,15 @@
 struct file {
     uint8_t *data;
     size_t len;
+    size_t capacity;
 };
 
 static enum status append(void *context, struct bytes bytes) {
     struct file *file = context;
-    file->data = realloc(file->data, file->len + bytes.len);
+    if (file->len + bytes.len > file->capacity) { /* ASan's realloc() always copies */
+        file->capacity = 2 * (file->len + bytes.len);
+        file->data = realloc(file->data, file->capacity);
+    }
     assert_non_null(file->data);
     memcpy(file->data + file->len, bytes.data, bytes.len);
     file->len += bytes.len;
@@ -88,6 +92,7 @@ static void writes_what_the_reader_reads(void **state) {
         assert_int_equal(file.len, 0);
         assert_int_equal(write_file(&plan, count, &file, &plan), STATUS_OK);
         assert_int_equal(file.len, plan.page_count * 4096);
+        file.data = realloc(file.data, file.len); /* so that ASan sees a read past the end */
         assert_int_equal(bolt_open(bytes_of(file.data, file.len), &bolt, &problem), STATUS_OK);
         has_keys(&bolt, "none", 0);
         has_keys(&bolt, "many", count);
