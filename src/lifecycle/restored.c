@@ -138,6 +138,11 @@ static bool has_never_run(const struct lifecycle *l) {
            l->members.index == l->last_index;
 }
 
+/* A forced start uses up its flag, and may then crash before it writes its first entry. */
+static bool was_forced(const struct lifecycle *l) {
+    return l->status.cluster_id != 0 && l->status.cluster_id == l->record.forced_id;
+}
+
 /* A restore creates a single-member cluster, which the node leaves if it expects others. Its
  * directory may be a copy, so it takes a new identity at each start until it joins a bootstrap. */
 void lifecycle__open_restored(struct lifecycle *l) {
@@ -148,7 +153,7 @@ void lifecycle__open_restored(struct lifecycle *l) {
     advertise(l);
     if (!l->standing.is_restored || !has_never_run(l))
         return;
-    if ((l->config.expect < 2 && l->standing.etcd.count == 0) || is_forced)
+    if ((l->config.expect < 2 && l->standing.etcd.count == 0) || is_forced || was_forced(l))
         return;
     if (PLANTED(recovered_serves_at_once) && l->standing.origin.family != 0)
         return;

@@ -209,6 +209,8 @@ void lifecycle__record_start(struct lifecycle *l) {
         l->record.names_hash == l->names_hash)
         return;
     l->record.obeyed_flags |= l->flags;
+    if (l->flags & NODE_FLAG_FORCE_NEW_CLUSTER)
+        l->record.forced_id = l->status.cluster_id;
     l->record.is_member_deleted = is_deleted;
     l->record.names_hash = l->names_hash;
     write_record(l, has_new_flags);

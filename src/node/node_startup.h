@@ -30,6 +30,7 @@ struct node_record {
     bool is_converting;        /* a conversion has begun, and has not reached its commit point */
     bool is_member_deleted;    /* member/ was deleted, and the node has had no leader since */
     uint64_t names_hash;       /* of --initial-cluster at the last start; 0: unknown */
+    uint64_t forced_id;        /* the cluster that --force-new-cluster last started; 0: none */
 };
 
 /* What the directory holds under the name `member`, compared with the record. */

@@ -21,7 +21,9 @@
     "etcd " RECOVERY_ETCD_LOG_FORMAT "\n" \
     "converting %u\n" \
     "member-deleted %u\n" \
-    "initial-cluster %" PRIx64 "\n"
+    "initial-cluster %" PRIx64 "\n" \
+    "forced-cluster %" PRIx64 "\n"
+#define FIELDS_MIN 11 /* the last line is optional */
 
 static uint64_t checksum_of(const char *body) {
     return mix_fnv(MIX_FNV_BASIS, bytes_of_text(body));
@@ -33,7 +35,8 @@ static bool parse(const char *text, struct node_record *r) {
     int body_at;
     if (sscanf(text, CHECKSUM_FORMAT "%n" BODY_FORMAT, &checksum, &body_at, &r->obeyed_flags,
                &founding, &r->fingerprint, &r->etcd.cluster_id, &r->etcd.id, &r->etcd.last_term,
-               &r->etcd.last_index, &is_converting, &is_member_deleted, &r->names_hash) != 11)
+               &r->etcd.last_index, &is_converting, &is_member_deleted, &r->names_hash,
+               &r->forced_id) < FIELDS_MIN)
         return false;
     r->founding = (enum node_founding)founding;
     r->is_converting = is_converting;
@@ -62,7 +65,7 @@ static bool write_draft(int folder, const struct node_record *r) {
     (void)snprintf(body, sizeof body, BODY_FORMAT, r->obeyed_flags, (unsigned)r->founding,
                    r->fingerprint, r->etcd.cluster_id, r->etcd.id, r->etcd.last_term,
                    r->etcd.last_index, (unsigned)r->is_converting, (unsigned)r->is_member_deleted,
-                   r->names_hash);
+                   r->names_hash, r->forced_id);
     int fd = openat(folder, DRAFT, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
     if (fd < 0)
         return false;

@@ -25,6 +25,7 @@ add_test(NAME bootstrap/a_lost_cluster_returns_whole COMMAND bootstrap-sim --sto
 add_test(NAME bootstrap/etcd_converts_in_place COMMAND bootstrap-sim --etcd --seeds 1..300)
 add_test(NAME bootstrap/flags_and_runbooks_lose_nothing COMMAND bootstrap-sim --runbooks --seeds 1..100)
 add_test(NAME bootstrap/a_drop_survives_a_crash COMMAND bootstrap-sim --seed 504933)
+add_test(NAME bootstrap/a_forced_start_survives_a_crash COMMAND bootstrap-sim --seed 1040236870)
 add_test(NAME bootstrap/the_later_of_two_restores_wins COMMAND bootstrap-sim --story --seed 5265)
 add_test(NAME bootstrap/a_drill_stays_one_under_a_new_key COMMAND bootstrap-sim --story --seed 7389)
 add_test(NAME bootstrap/a_cut_off_joiner_stays COMMAND bootstrap-sim --story --seed 697)
@@ -36,5 +37,5 @@ set_tests_properties(bootstrap/one_cluster_in_every_run bootstrap/planted_bugs_a
   bootstrap/a_lost_cluster_returns_whole bootstrap/a_drop_survives_a_crash
   bootstrap/the_later_of_two_restores_wins bootstrap/a_drill_stays_one_under_a_new_key
   bootstrap/a_cut_off_joiner_stays bootstrap/etcd_converts_in_place
-  bootstrap/flags_and_runbooks_lose_nothing
+  bootstrap/flags_and_runbooks_lose_nothing bootstrap/a_forced_start_survives_a_crash
   PROPERTIES LABELS sim TIMEOUT 900)

@@ -214,6 +214,18 @@ static void a_restored_node_serves_if_it_expects_nobody_or_is_forced(void **unus
     }
 }
 
+static void a_forced_node_still_serves_after_a_crash_before_its_first_entry(void **unused) {
+    (void)unused;
+    given_restored(restored(1, 1, 10));
+    node.config.flags = NODE_FLAG_FORCE_NEW_CLUSTER;
+    start();
+    start();
+    assert_int_equal(status()->phase, LIFECYCLE_SERVING);
+    node.cluster_id++; /* a later restore, while the flag stays set */
+    start();
+    assert_int_equal(status()->phase, LIFECYCLE_RESTORED);
+}
+
 static void a_blank_node_counts_only_with_its_promise(void **unused) {
     (void)unused;
     given_restored(restored(1, 0, 0));
@@ -609,6 +621,7 @@ int main(void) {
         TEST(a_node_that_gave_up_its_data_is_no_witness),
         TEST(a_restored_node_concludes_nothing_from_silence),
         TEST(a_restored_node_serves_if_it_expects_nobody_or_is_forced),
+        TEST(a_forced_node_still_serves_after_a_crash_before_its_first_entry),
         TEST(a_blank_node_counts_only_with_its_promise),
         TEST(a_restored_node_joins_only_a_cluster_with_its_state),
         TEST(an_empty_cluster_reports_the_older_one_until_that_is_gone),
