@@ -19,6 +19,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/queue.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -309,7 +310,16 @@ void rpc__connection_delivered(admission_client client, size_t bytes) {
                               memory_order_relaxed);
 }
 
-/* Updates the debt of a connection, and returns what it has sent since the last mark. */
+/* Data in the receive buffer uses none of the process's memory yet. It also arrives in bursts, so
+ * counting it would make a flooding client look silent for most of the time that memory grows. */
+static uint64_t bytes_read_from(int fd) {
+    uint64_t arrived_bytes = info_of(fd).tcpi_bytes_received;
+    int unread_bytes = 0;
+    (void)ioctl(fd, FIONREAD, &unread_bytes); /* stays zero on failure */
+    return arrived_bytes - least(arrived_bytes, (uint64_t)unread_bytes);
+}
+
+/* Updates the debt of a connection, and returns what was read from it since the last mark. */
 static uint64_t mark(size_t index, int fd) {
     uint64_t cookie = cookie_of(fd);
     if (connections[index].marked_cookie != cookie) {
@@ -317,7 +327,7 @@ static uint64_t mark(size_t index, int fd) {
         connections[index].received_bytes = 0;
         connections[index].debt_bytes = 0;
     }
-    uint64_t total = info_of(fd).tcpi_bytes_received;
+    uint64_t total = bytes_read_from(fd);
     uint64_t bytes = total - least(total, connections[index].received_bytes);
     int64_t debt = connections[index].debt_bytes + (int64_t)bytes -
                    (int64_t)atomic_exchange(&connections[index].explained_bytes, 0);
