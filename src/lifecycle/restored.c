@@ -140,6 +140,8 @@ static bool has_never_run(const struct lifecycle *l) {
 
 /* A forced start uses up its flag, and may then crash before it writes its first entry. */
 static bool was_forced(const struct lifecycle *l) {
+    if (PLANTED(forced_start_is_forgotten))
+        return false;
     return l->status.cluster_id != 0 && l->status.cluster_id == l->record.forced_id;
 }
 

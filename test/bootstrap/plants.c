@@ -27,6 +27,7 @@ static const struct plant plants[] = {
     {"witness_after_giving_up", "a node that has set its promise aside promises again"},
     {"join_with_other_state", "a restored node joins a cluster that began with another state"},
     {"any_survivor_wins", "a survivor gives way to one with a shorter log"},
+    {"forced_start_is_forgotten", "a forced node waits for the others after an early crash"},
     {"forced_hides_state", "restored nodes take one that was forced to serve for a stranger"},
     {"empty_cluster_is_silent", "an empty cluster does not report the one in the backup"},
     {"unreachable_is_lost", "a backup is restored although a member is only unreachable"},

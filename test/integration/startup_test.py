@@ -72,6 +72,26 @@ def a_corrupt_record_is_not_taken_for_none(story):
     expect(server.start().get("key").value == b"value")
 
 
+def with_checksum(body):
+    checksum = 0xcbf29ce484222325  # FNV-1a
+    for byte in body.encode():
+        checksum = (checksum ^ byte) * 0x100000001b3 % 2**64
+    return f"checksum {checksum:x}\n{body}"
+
+
+@test
+def a_record_may_lack_its_last_line_or_have_more(story):
+    server = story.server().start("--force-new-cluster")
+    server.put("key", "value")
+    record = server.data_dir / "startup"
+    _, *lines = record.read_text().splitlines(keepends=True)
+    expect(lines[-1].startswith("forced-cluster "), lines)
+    for body in (lines[:-1], [*lines, "of-a-later-version 1\n"]):
+        server.kill()
+        record.write_text(with_checksum("".join(body)))
+        expect(server.start("--force-new-cluster").get("key").value == b"value" and IGNORED in server.log())
+
+
 @test
 def the_markers_of_2_4_keep_their_meaning(story):
     for marker in ("given-up", "rejoining"):
