@@ -362,6 +362,7 @@ void rpc__connection_shed(size_t index) {
     shutdown(fd, SHUT_RDWR);
     while (recv(fd, rest, sizeof rest, MSG_DONTWAIT) > 0)
         ;
+    (void)mark(index, fd); /* so that the discarded data is no traffic at the next mark */
     close(fd);
 }
 

@@ -68,10 +68,9 @@ static void a_hello_names_a_connection_only_if_no_other_has_sent_it(void **state
     assert_false(rpc__connection_of_hello(hello, &found));
 }
 
-/* A full receive buffer is refilled in bursts, while memory grows with each read. */
-static void traffic_counts_when_it_is_read_and_not_when_it_arrives(void **state) {
-    (void)state;
-    char data[3000] = {0};
+static char unread[3000];
+
+static int given_a_connection_with_unread_data(void) {
     struct sockaddr_in server;
     struct sockaddr_in client;
     int listener = bound_to("127.0.0.1", &server, 0);
@@ -79,17 +78,36 @@ static void traffic_counts_when_it_is_read_and_not_when_it_arrives(void **state)
     assert_int_equal(listen(listener, 1), 0);
     assert_int_equal(connect(sender, (struct sockaddr *)&server, sizeof server), 0);
     int accepted = accept(listener, NULL, NULL);
-    assert_true(rpc__connection_enter(&server, accepted));
-    assert_int_equal(send(sender, data, sizeof data, 0), sizeof data);
-    assert_int_equal(recv(accepted, data, sizeof data, MSG_PEEK | MSG_WAITALL), sizeof data);
+    assert_true(rpc__connection_enter(unread, accepted));
+    assert_int_equal(send(sender, unread, sizeof unread, 0), sizeof unread);
+    assert_int_equal(recv(accepted, unread, sizeof unread, MSG_PEEK | MSG_WAITALL), sizeof unread);
+    return accepted;
+}
+
+/* A full receive buffer is refilled in bursts, while memory grows with each read. */
+static void traffic_counts_when_it_is_read_and_not_when_it_arrives(void **state) {
+    (void)state;
+    int fd = given_a_connection_with_unread_data();
     assert_int_equal(rpc__connections_mark().debt_bytes, 0);
-    for (size_t total = 1000; total <= sizeof data; total += 1000) {
-        assert_int_equal(recv(accepted, data, 1000, 0), 1000);
+    for (size_t total = 1000; total <= sizeof unread; total += 1000) {
+        assert_int_equal(recv(fd, unread, 1000, 0), 1000);
         struct rpc__debtor debtor = rpc__connections_mark();
-        assert_int_equal(debtor.index, accepted);
+        assert_int_equal(debtor.index, fd);
         assert_int_equal(debtor.received_bytes, 1000);
         assert_int_equal(debtor.debt_bytes, total);
     }
+}
+
+static void discarded_data_does_not_hide_the_next_debtor(void **state) {
+    (void)state;
+    int closed = given_a_connection_with_unread_data();
+    int next = given_a_connection_with_unread_data();
+    (void)rpc__connections_mark();
+    rpc__connection_shed((size_t)closed);
+    assert_int_equal(recv(next, unread, 1000, 0), 1000);
+    struct rpc__debtor debtor = rpc__connections_mark();
+    assert_int_equal(debtor.index, next);
+    assert_int_equal(debtor.all_received_bytes, 1000);
 }
 
 int main(void) {
@@ -97,6 +115,7 @@ int main(void) {
         cmocka_unit_test(hosts_that_use_the_same_port_are_different_clients),
         cmocka_unit_test(a_hello_names_a_connection_only_if_no_other_has_sent_it),
         cmocka_unit_test(traffic_counts_when_it_is_read_and_not_when_it_arrives),
+        cmocka_unit_test(discarded_data_does_not_hide_the_next_debtor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
