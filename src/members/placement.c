@@ -205,9 +205,10 @@ static void note_leader(struct placement *p, const struct placement_view *view) 
     if (view->leader == 0 || view->leader == p->leader)
         return;
     p->returns = is_return(p, now, view->now_ms) ? p->returns + 1 : 0;
-    /* A follower sees a flapping link at other moments than the leader that acted on it. */
-    bool is_rescue = before && before->can_lead &&
-                     (p->rescues > 0 ? before->shortfall_ms > 0 : p->shortfall_ms >= RESCUE_MS / 2);
+    /* A follower sees a flapping link at other moments than the leader that acted on it.
+     * `p->shortfall_ms` would not do: it is discounted if more links fail during the transfer. */
+    bool is_rescue =
+        before && before->can_lead && before->shortfall_ms > (p->rescues > 0 ? 0 : RESCUE_MS / 2);
     bool is_series = view->now_ms < p->changed_at_ms + RESCUE_SERIES_MS;
     p->rescues = is_rescue ? 1 + (is_series ? p->rescues : 0) : 0;
     p->shortfall_ms = 0;

@@ -473,6 +473,24 @@ static void a_restarting_member_moves_nobody(void **state) {
     assert_int_equal(moves, 0);
 }
 
+/* Singapore's other links fail during the transfer, so it looks like a member that has stopped. */
+static void a_rescue_that_comes_too_late_still_doubles_the_pause(void **state) {
+    (void)state;
+    elapse(HOUR_MS);
+    cut_link(LHR, SIN);
+    elapse(4000);
+    assert_int_equal(look().move_to, city_id(FRA));
+    cut_off(SIN);
+    look();
+    start_in(FRA);
+    reconnect(SIN);
+    cut_link(FRA, SIN);
+    elapse(9000);
+    assert_int_equal(moves, 0);
+    elapse(STEP_MS);
+    assert_int_equal(moves, 1);
+}
+
 static void a_pin_forbids_a_rescue_to_other_places(void **state) {
     (void)state;
     pin("lhr");
@@ -609,6 +627,7 @@ int main(void) {
         cmocka_unit_test_setup(a_cut_link_moves_the_leader_once, set_up),
         cmocka_unit_test_setup(a_rescue_needs_a_voter_with_a_quorum, set_up),
         cmocka_unit_test_setup(a_restarting_member_moves_nobody, set_up),
+        cmocka_unit_test_setup(a_rescue_that_comes_too_late_still_doubles_the_pause, set_up),
         cmocka_unit_test_setup(a_pin_forbids_a_rescue_to_other_places, set_up),
         cmocka_unit_test_setup(a_forbidden_rescue_does_not_block_the_preferred_pin, set_up),
         cmocka_unit_test_setup(off_forbids_a_rescue, set_up),
