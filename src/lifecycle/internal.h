@@ -209,6 +209,7 @@ bool lifecycle__is_left_behind(const struct lifecycle *l, const struct raft_conf
 bool lifecycle__awaits_voters(const struct lifecycle *l);
 void lifecycle__tend_absent(struct lifecycle *l, struct bytes removed);
 void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configuration *applied);
+void lifecycle__adopt_source(struct lifecycle *l);
 void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known *peer);
 
 /* ---- plan.c ---- */

@@ -41,6 +41,7 @@ enum status lifecycle__configuration(struct lifecycle *l, const struct raft_conf
         return STATUS_STALE;
     l->members = *applied;
     l->standing.is_empty = false;
+    lifecycle__adopt_source(l);
     lifecycle__follow_restored(l, applied);
     bool is_member = raft_configuration_find(applied, l->self) != NULL;
     bool is_newest = applied->index == newest->index || PLANTED(leave_for_old_configuration);

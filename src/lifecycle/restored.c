@@ -254,14 +254,21 @@ static void adopt_source(struct lifecycle *l, const struct lifecycle_standing *o
     lifecycle__write_note(l, LIFECYCLE_NOTE_SOURCE, bytes_of(memory, w.len));
 }
 
+/* Every member may come to lead, and then states the source in the archive. A newcomer connects to
+ * the members before its log tells it who they are. */
+void lifecycle__adopt_source(struct lifecycle *l) {
+    for (size_t i = 0; i < l->peer_count; i++)
+        if (lifecycle__is_fellow(l, &l->peers[i]))
+            adopt_source(l, &l->peers[i].standing);
+}
+
 /* The leader of a restored cluster makes a voter of each expected node that advertises its digest.
  * A node that joins it blank does so too: the cluster has waited for that node. */
 void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known *peer) {
     bool is_newcomer = !l->status.has_been_member && !l->standing.is_restored;
     if (!l->has_replica || peer->cluster_id != l->status.cluster_id)
         return;
-    if (lifecycle__is_fellow(l, peer))
-        adopt_source(l, &peer->standing);
+    lifecycle__adopt_source(l);
     if (!is_newcomer || !peer->standing.is_restored ||
         (PLANTED(blank_nodes_stay_outside) && !lifecycle__has_set_aside(l)))
         return;

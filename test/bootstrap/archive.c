@@ -248,6 +248,9 @@ void archive_upload(struct world *w, const struct cluster *cluster) {
     if (!archive_is_reachable(w, cluster->leader) ||
         (!status->may_upload && !(folder && folder->now.is_complete)))
         return;
+    if (w->story && status->facts.source.cluster_id != cluster->base.source.cluster_id)
+        verdict_fail(&w->verdict, "%s uploads without knowing the source of its cluster",
+                     cluster->leader->name);
     folder = make_folder(w, cluster->id, is_copy);
     const struct node_archived before = folder->now;
     if (w->is_archive_of_2_3)

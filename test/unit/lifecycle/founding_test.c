@@ -187,6 +187,19 @@ static void a_member_adopts_the_latest_source_of_its_own_cluster(void **state) {
     assert_int_equal(advertised().voter_count, 5);
 }
 
+static void a_newcomer_adopts_the_source_once_it_knows_the_members(void **state) {
+    (void)state;
+    given_blank();
+    node.cluster_id = CLUSTER;
+    start();
+    CONNECT(2, "b", CLUSTER, SAME_STATE, .source = {LOST, 20, 0});
+    CONNECT(9, "x", CLUSTER, .source = {LOST, 30, 9});
+    apply_members("ln");
+    assert_int_equal(status()->facts.source.cluster_id, LOST);
+    start();
+    assert_int_equal(advertised().source.revision, 20);
+}
+
 static void a_newcomer_stores_the_state_that_its_cluster_began_with(void **state) {
     (void)state;
     given_blank();
@@ -293,6 +306,7 @@ int main(void) {
         TEST(the_configuration_that_a_restore_wrote_is_ignored_in_the_new_cluster),
         TEST(the_restore_is_advertised_until_all_its_voters_exist),
         TEST(a_member_adopts_the_latest_source_of_its_own_cluster),
+        TEST(a_newcomer_adopts_the_source_once_it_knows_the_members),
         TEST(a_newcomer_stores_the_state_that_its_cluster_began_with),
         TEST(converted_voters_found_their_cluster_whatever_the_settings_say),
         TEST(absent_members_of_etcd_are_removed_only_after_a_majority_votes),
