@@ -15,10 +15,24 @@ static void move_folder(struct world *w, uint64_t cluster_id) {
     archive_folder(w, cluster_id)->cluster_id = 0;
 }
 
-/* A cluster's ancestors go with it, or they would become candidates in its place. */
+/* Whether automatic restores, none of them withdrawn, lead from `ancestor_id` to `cluster_id`. */
+static bool is_sealed_ancestor(struct world *w, uint64_t ancestor_id, uint64_t cluster_id) {
+    const struct folder *f = archive_folder(w, cluster_id);
+    while (f && f->now.facts.source.seal != 0 &&
+           !archive_is_overruled(w, &f->now.facts.source, false)) {
+        if (f->now.facts.source.cluster_id == ancestor_id)
+            return true;
+        f = archive_folder(w, f->now.facts.source.cluster_id);
+    }
+    return false;
+}
+
+/* A cluster's ancestors go with it, or they would become candidates in its place. No message names
+ * the sealed ancestors of the kept cluster, whose folders hold the seals for their old volumes. */
 static void move_other_folders(struct world *w, uint64_t kept_id) {
     for (const struct folder *f = w->folders; f < w->folders + w->folder_count; f++)
-        if (f->cluster_id != 0 && f->cluster_id != kept_id && !f->is_copy)
+        if (f->cluster_id != 0 && f->cluster_id != kept_id && !f->is_copy &&
+            !is_sealed_ancestor(w, f->cluster_id, kept_id))
             move_folder(w, f->cluster_id);
 }
 
