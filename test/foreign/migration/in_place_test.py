@@ -277,7 +277,7 @@ def a_member_change_that_etcd_has_rejected_does_not_count(story):
 def a_cluster_that_has_shrunk_to_one_member_serves_at_once(story):
     a, *others = etcd_cluster(story)
     for other in others:
-        a.member("Remove", ID=a.members()[other.name].ID)
+        a.wait_for_writes().member("Remove", ID=a.members()[other.name].ID)
         other.exit_status(60)
     acknowledged = put(a, "key")
     expect_keys(a.switch(), acknowledged)
