@@ -4,10 +4,14 @@
 #include <fcntl.h>
 #include <linux/fiemap.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+
+#define BTRFS_EXTENT_BYTES ((uint64_t)256 * 1024)
 
 enum status store__disk_status(void) {
     switch (errno) {
@@ -43,10 +47,18 @@ static enum status lengthen(const struct store_reserve *reserve, uint64_t bytes)
     return store__disk_status();
 }
 
+/* btrfs makes an extent for each call, and frees it only as a whole. With large extents, a few
+ * pages in use would keep the free ones from being lent to a defragmentation. */
 static bool allocate_range(int fd, uint64_t from, uint64_t to) {
-    while (fallocate(fd, 0, (off_t)from, (off_t)(to - from)) != 0)
-        if (errno != EINTR)
+    struct statfs info;
+    bool is_btrfs = fstatfs(fd, &info) == 0 && info.f_type == BTRFS_SUPER_MAGIC;
+    while (from < to) {
+        uint64_t len = is_btrfs && to - from > BTRFS_EXTENT_BYTES ? BTRFS_EXTENT_BYTES : to - from;
+        if (fallocate(fd, 0, (off_t)from, (off_t)len) == 0)
+            from += len;
+        else if (errno != EINTR)
             return false;
+    }
     return true;
 }
 
