@@ -48,12 +48,18 @@ static enum status lengthen(const struct store_reserve *reserve, uint64_t bytes)
 }
 
 /* btrfs makes an extent for each call, and frees it only as a whole. With large extents, a few
- * pages in use would keep the free ones from being lent to a defragmentation. */
-static bool allocate_range(int fd, uint64_t from, uint64_t to) {
+ * pages in use would keep the free ones from being lent to a defragmentation. A range that may not
+ * fit stays one call, which fails without taking the space that other files need. */
+static uint64_t piece_bytes(int fd, uint64_t bytes) {
     struct statfs info;
     bool is_btrfs = fstatfs(fd, &info) == 0 && info.f_type == BTRFS_SUPER_MAGIC;
+    return is_btrfs && store__disk_free_bytes(fd) >= bytes ? BTRFS_EXTENT_BYTES : bytes;
+}
+
+static bool allocate_range(int fd, uint64_t from, uint64_t to) {
+    uint64_t piece = piece_bytes(fd, to - from);
     while (from < to) {
-        uint64_t len = is_btrfs && to - from > BTRFS_EXTENT_BYTES ? BTRFS_EXTENT_BYTES : to - from;
+        uint64_t len = piece < to - from ? piece : to - from;
         if (fallocate(fd, 0, (off_t)from, (off_t)len) == 0)
             from += len;
         else if (errno != EINTR)
