@@ -1,5 +1,8 @@
 #include "store/reserve.h"
 
+#include "base/bounds.h"
+#include "base/bytes.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fiemap.h>
@@ -11,7 +14,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define BTRFS_EXTENT_BYTES ((uint64_t)256 * 1024)
+#define BTRFS_EXTENT_BYTES (256 * KIB)
 
 enum status store__disk_status(void) {
     switch (errno) {
@@ -53,13 +56,13 @@ static enum status lengthen(const struct store_reserve *reserve, uint64_t bytes)
 static uint64_t piece_bytes(int fd, uint64_t bytes) {
     struct statfs info;
     bool is_btrfs = fstatfs(fd, &info) == 0 && info.f_type == BTRFS_SUPER_MAGIC;
-    return is_btrfs && store__disk_free_bytes(fd) >= bytes ? BTRFS_EXTENT_BYTES : bytes;
+    return is_btrfs && info.f_bavail * (uint64_t)info.f_frsize >= bytes ? BTRFS_EXTENT_BYTES : bytes;
 }
 
 static bool allocate_range(int fd, uint64_t from, uint64_t to) {
     uint64_t piece = piece_bytes(fd, to - from);
     while (from < to) {
-        uint64_t len = piece < to - from ? piece : to - from;
+        uint64_t len = least(piece, to - from);
         if (fallocate(fd, 0, (off_t)from, (off_t)len) == 0)
             from += len;
         else if (errno != EINTR)
