@@ -24,7 +24,8 @@ _DELIMITED = (FieldDescriptor.CPPTYPE_STRING, FieldDescriptor.CPPTYPE_MESSAGE)
 _LEADER = {"name": b"lock", "key": b"lock/1", "rev": 1, "lease": LEASE}
 _SAMPLES = {
     "etcdserverpb.RangeRequest": bulk.PREFIX,
-    "etcdserverpb.PutRequest": {"key": b"large", "prev_kv": True, "ignore_value": True},
+    # Each of these puts writes the value again, so the largest value would fill the disk.
+    "etcdserverpb.PutRequest": {"key": b"medium", "prev_kv": True, "ignore_value": True},
     "etcdserverpb.DeleteRangeRequest": {"key": b"z"},  # so that the state stays
     "etcdserverpb.TxnRequest": {"success": [{"request_range": bulk.PREFIX}]},
     "etcdserverpb.WatchRequest": {"create_request": {"key": b"a"}},
@@ -86,6 +87,7 @@ def fill(client, methods, keys):
     _repeat(client, methods, "LeaseGrant", [{"ID": lease, "TTL": 36000} for lease in lease_ids(keys)])
     _put_leased(client, keys)
     client.put("large", bytes(1000 * KIB))
+    client.put("medium", bytes(SMALL))
     bulk.call(client, "Put", key=b"lock/1", value=bytes(SMALL))
     _repeat(client, methods, "RoleAdd", [{"name": name} for name in ("large", *many)])
     _repeat(client, methods, "UserAdd", [{"name": name, "options": {"no_password": True}} for name in ("large", *many)])
