@@ -129,6 +129,18 @@ size_t admission__limit_now(const struct admission *admission, enum admission_cl
     return limit_with(admission, class, free_bytes);
 }
 
+/* Other responses give way as they leave, but calls and the long-lived classes do not. The margin
+ * keeps a write from displacing a list of the largest size. */
+size_t admission__forced_limit(const struct admission *admission) {
+    size_t held_bytes = 0;
+    for (enum admission_class i = 0; i < (enum admission_class)ADMISSION_CLASSES; i++)
+        if (i == ADMISSION_CALLS || is_long_lived(i))
+            held_bytes += admission__borrowed(admission, i);
+    size_t margin_bytes = admission->pool_bytes - admission_maximum(admission, ADMISSION_LISTS);
+    return admission->pool_bytes -
+           least(admission__excess(held_bytes, margin_bytes), admission->long_lived_bytes_max);
+}
+
 bool admission__fits(const struct admission *admission, enum admission_class class,
                      size_t held_bytes, size_t bytes) {
     size_t used = admission_used(admission, class) - held_bytes;

@@ -59,8 +59,9 @@ void admission_reservation_init(struct admission_reservation *r, struct admissio
 MUST_USE bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t now_ms);
 
 /* Reserves memory for a write's response, which cannot wait. `r` moves to ADMISSION_LISTS and may
- * fill the whole pool. Beyond that, stalled lists are evicted, then the lists of clients that hold
- * more than this client would. False: eviction does not free enough. */
+ * take what calls and the long-lived classes leave of the pool. Beyond that, stalled lists are
+ * evicted, then the lists of clients that hold more than this client would. False: eviction does
+ * not free enough. */
 MUST_USE bool admission_reserve_by_force(struct admission_reservation *r, size_t bytes,
                                          uint64_t now_ms);
 

@@ -9,8 +9,8 @@
 /* Goes with ABORTED. Clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, which would repeat a
  * write. */
 #define RPC__RESPONSE_DROPPED \
-    "the request was executed, but its response was dropped: unsent responses exceed half of " \
-    "MEMORY_MB"
+    "the request was executed, but its response was dropped: unsent responses exceed their " \
+    "share of MEMORY_MB"
 
 struct rpc__charge {
     struct admission_reservation memory; /* the creator's, until it makes the first slice */
