@@ -24,6 +24,7 @@ struct admission *admission_new(size_t memory_bytes) {
     admission->refs = 1;
     CHECK(pthread_mutex_init(&admission->lock, NULL) == 0);
     TAILQ_INIT(&admission->awaiting);
+    admission->memory_bytes = memory_bytes;
     admission->pool_bytes = admission_parts(memory_bytes, ADMISSION_POOL_PARTS);
     admission->long_lived_bytes_max = admission_parts(memory_bytes, ADMISSION_LONG_LIVED_PARTS);
     for (size_t i = 0; i < ADMISSION_CLASSES; i++) {
@@ -91,6 +92,8 @@ static bool is_long_lived(size_t class) {
 /* A leader inherits any number of leases, and their clients must still be able to connect. */
 size_t admission__borrowed(const struct admission *admission, enum admission_class class) {
     const struct admission__class *ledger = &admission->classes[class];
+    if (class == ADMISSION_WINDOWS)
+        return 0;
     size_t bytes = admission__excess(admission_used(admission, class), ledger->reserve_bytes);
     return class == ADMISSION_LEASES ? least(bytes, ledger->maximum_bytes) : bytes;
 }
@@ -115,8 +118,21 @@ size_t admission_limit(const struct admission *admission, enum admission_class c
     return limit_with(admission, class, free_bytes);
 }
 
+/* What the other classes leave of the reserves and the pool. A large response that a stream has
+ * queued is in two classes, so that of responses counts only up to its maximum. */
+static size_t left_for_windows(const struct admission *admission) {
+    size_t bytes =
+        admission_parts(admission->memory_bytes, ADMISSION_RESERVED_PARTS + ADMISSION_POOL_PARTS) +
+        admission_used(admission, ADMISSION_WINDOWS) +
+        admission__excess(admission_used(admission, ADMISSION_RESPONSES),
+                          admission_maximum(admission, ADMISSION_RESPONSES));
+    return admission__excess(bytes, admission_used_total(admission));
+}
+
 /* Waiting lists hold memory of the calls class, so the limit for lists must ignore that class. */
 size_t admission__limit_now(const struct admission *admission, enum admission_class class) {
+    if (class == ADMISSION_WINDOWS)
+        return limit_with(admission, class, left_for_windows(admission));
     size_t free_bytes = admission->pool_bytes;
     for (enum admission_class i = 0; i < (enum admission_class)ADMISSION_CLASSES; i++)
         if (i != class && !(class == ADMISSION_LISTS && i == ADMISSION_CALLS))

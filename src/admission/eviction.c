@@ -24,7 +24,7 @@ static uint64_t client_progress_at_ms(const struct admission *admission, admissi
     return admission->accounts[admission_account(client)].progress_at_ms;
 }
 
-/* The classes of responses are the last ones in shares.h. */
+/* The classes of responses are adjacent in shares.h. */
 static bool has_stalled(const struct admission_reservation *r, uint64_t now_ms) {
     const struct admission *admission = r->admission;
     uint64_t due_at_ms = r->progress_at_ms + ADMISSION_STALL_MS;

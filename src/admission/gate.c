@@ -1,6 +1,7 @@
 #include "admission/gate.h"
 
 #include "admission/ledger.h"
+#include "base/bytes.h"
 #include "base/container.h"
 #include "base/mix.h"
 
@@ -12,6 +13,10 @@
 #define DOUBT_MAX 8
 
 #define FEW_REQUESTS 64
+
+/* A waiting message is charged from this size on, and each client may fill so many windows. */
+#define BUFFERED_BYTES_MIN (4 * KIB)
+#define FEW_WINDOWS 16
 
 void admission_gate_init(struct admission_gate *gate, struct admission *admission,
                          size_t gate_count) {
@@ -59,6 +64,23 @@ static enum admission_lane choose_lane(struct admission_gate *gate,
     if (is_about(prediction, ticket))
         return prediction->doubt == 0 ? ADMISSION_LANE_SMALL : ADMISSION_LANE_BULK;
     return ticket->is_small_method ? ADMISSION_LANE_SMALL : ADMISSION_LANE_NEW;
+}
+
+/* A message of known size has been received, and its owner has charged it. */
+static size_t predict_buffered(struct admission_gate *gate, const struct admission_ticket *ticket) {
+    const struct admission_prediction *prediction = slot_of(gate, ticket);
+    bool is_charged = ticket->message_bytes == ADMISSION_SIZE_UNKNOWN &&
+                      is_about(prediction, ticket) &&
+                      prediction->buffered_bytes >= BUFFERED_BYTES_MIN;
+    return is_charged ? prediction->buffered_bytes : 0;
+}
+
+/* It falls at once but rises in steps, so that a rare large message gets no small ones refused. */
+static void note_buffered(const struct admission_gate *gate,
+                          struct admission_prediction *prediction, size_t bytes) {
+    size_t step_bytes = 2 * (prediction->buffered_bytes + KIB);
+    size_t window_bytes = admission_window_bytes(gate->admission->memory_bytes);
+    prediction->buffered_bytes = (uint32_t)least(bytes, least(step_bytes, window_bytes));
 }
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
@@ -123,6 +145,15 @@ static void admit(struct admission_gate *gate, struct admission_ticket *ticket) 
 
 /* ---- Tickets --------------------------------------------------------------------------------- */
 
+bool admission_gate_may_wait(struct admission_gate *gate, const struct admission_ticket *ticket) {
+    const struct admission *admission = gate->admission;
+    size_t bytes = predict_buffered(gate, ticket);
+    return bytes == 0 ||
+           admission__used_by(admission, ADMISSION_WINDOWS, ticket->entry.client) <
+               FEW_WINDOWS * admission_window_bytes(admission->memory_bytes) ||
+           admission_has_room(admission, ADMISSION_WINDOWS, bytes);
+}
+
 bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *ticket) {
     CHECK(ticket->place == ADMISSION_OUTSIDE);
     ticket->lane = choose_lane(gate, ticket);
@@ -132,6 +163,9 @@ bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *
         admit(gate, ticket);
     } else {
         ticket->place = ADMISSION_WAITING;
+        ticket->taken_bytes = predict_buffered(gate, ticket);
+        admission__take(gate->admission, ADMISSION_WINDOWS, ticket->entry.client,
+                        ticket->taken_bytes);
         admission_queue_add(&gate->lanes[ticket->lane], &ticket->entry);
     }
     return ticket->place == ADMISSION_ADMITTED;
@@ -180,6 +214,7 @@ struct admission_ticket *admission_gate_next(struct admission_gate *gate) {
 void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket *ticket,
                            size_t bytes) {
     struct admission_prediction *prediction = prediction_of(gate, ticket);
+    note_buffered(gate, prediction, bytes);
     ticket->message_bytes = bytes;
     ticket->lane = lane_of_size(bytes);
     if (ticket->lane == ADMISSION_LANE_BULK)
@@ -204,10 +239,13 @@ void admission_gate_demote(struct admission_gate *gate, struct admission_ticket 
 }
 
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket) {
-    if (ticket->place == ADMISSION_WAITING)
+    if (ticket->place == ADMISSION_WAITING) {
         admission_queue_remove(&gate->lanes[ticket->lane], &ticket->entry);
-    else if (ticket->place == ADMISSION_ADMITTED)
+        admission__give_back(gate->admission, ADMISSION_WINDOWS, ticket->entry.client,
+                             ticket->taken_bytes);
+    } else if (ticket->place == ADMISSION_ADMITTED) {
         give_back(gate, ticket);
+    }
     ticket->place = ADMISSION_OUTSIDE;
 }
 

@@ -17,7 +17,7 @@
 #include "admission/admission.h"
 
 /* A small message fits the smallest HTTP/2 window, so it is in memory before it is asked for. */
-#define ADMISSION_SMALL_BYTES_MAX (64 * KIB)
+#define ADMISSION_SMALL_BYTES_MAX ADMISSION_WINDOW_BYTES_MIN
 
 /* A message that is known to be this small, such as a forwarded renewal, never waits. */
 #define ADMISSION_EXEMPT_BYTES_MAX ((size_t)256)
@@ -43,8 +43,8 @@ struct admission_ticket {
 
     enum admission_place place;
     enum admission_lane lane;
-    enum admission_class class; /* `class` and `taken_bytes` are valid once admitted */
-    size_t taken_bytes;
+    enum admission_class class; /* valid once admitted */
+    size_t taken_bytes;         /* of `class`, or of ADMISSION_WINDOWS while it waits */
 };
 
 struct admission_prediction {
@@ -52,6 +52,7 @@ struct admission_prediction {
     uint16_t method;
     uint8_t doubt; /* small messages that must still come before the next counts as small */
     bool is_set;
+    uint32_t buffered_bytes; /* how much of its window the next message fills */
 };
 
 struct admission_gate {
@@ -67,6 +68,9 @@ struct admission_gate {
 void admission_gate_init(struct admission_gate *gate, struct admission *admission,
                          size_t gate_count);
 
+/* False: so many of this client's large messages wait already that its next call must be
+ * refused. */
+bool admission_gate_may_wait(struct admission_gate *gate, const struct admission_ticket *ticket);
 /* True: the ticket is admitted. Otherwise it waits for admission_gate_next(). */
 MUST_USE bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *ticket);
 /* Admits a part of a message that has arrived, without waiting. While `whole` is admitted, the part

@@ -29,6 +29,7 @@ struct admission__account {
 
 struct admission {
     atomic_size_t refs;
+    size_t memory_bytes;
     size_t pool_bytes;
     size_t long_lived_bytes_max;
     _Atomic uint64_t shortages;

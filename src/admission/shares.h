@@ -66,7 +66,10 @@ enum admission_rule {
     X(LISTS,          "lists",          0, 48, SIZE_MAX,            HALF_EACH) \
     /* The gateway's copies of responses and their JSON, divided in the same way. */ \
     X(HTTP_PAGES,     "http_pages",     1, 12, SIZE_MAX,            HALF_EACH) \
-    X(HTTP_LISTS,     "http_lists",     0, 12, SIZE_MAX,            HALF_EACH)
+    X(HTTP_LISTS,     "http_lists",     0, 12, SIZE_MAX,            HALF_EACH) \
+    /* What gRPC has buffered of requests that wait at a gate, as predicted. It takes only what */ \
+    /* the others do not use, and is no borrower: the requests ahead need the pool to finish. */ \
+    X(WINDOWS,        "waiting_requests", 0, 48, SIZE_MAX,          IN_TURN)
 // clang-format on
 
 #define ADMISSION_PAGE_BYTES_MAX (8 * MIB)
@@ -108,6 +111,19 @@ static inline size_t admission_parsed_items_max(size_t memory_bytes) {
     if (items < 4 * TXN_OPS_MAX)
         return 4 * TXN_OPS_MAX;
     return items < 16 * TXN_OPS_MAX ? items : 16 * TXN_OPS_MAX;
+}
+
+/* The HTTP/2 window of a call. Small messages need no window update, and a larger window saves
+ * round trips on high-latency links. */
+#define ADMISSION_WINDOW_BYTES_MIN (64 * KIB)
+#define ADMISSION_WINDOW_BYTES_MAX (512 * KIB)
+#define ADMISSION_WINDOW_PART 2048
+
+static inline size_t admission_window_bytes(size_t memory_bytes) {
+    size_t bytes = memory_bytes / ADMISSION_WINDOW_PART;
+    if (bytes < ADMISSION_WINDOW_BYTES_MIN)
+        return ADMISSION_WINDOW_BYTES_MIN;
+    return bytes < ADMISSION_WINDOW_BYTES_MAX ? bytes : ADMISSION_WINDOW_BYTES_MAX;
 }
 
 static inline size_t admission_parts(size_t memory_bytes, size_t parts) {

@@ -298,7 +298,7 @@ struct node_connections {
 };
 
 /* What one class of work uses of MEMORY_MB. */
-#define NODE_ADMISSION_CLASSES_MAX ((size_t)19)
+#define NODE_ADMISSION_CLASSES_MAX ((size_t)20)
 
 struct node_admission_class {
     const char *name; /* constant; NULL: this one is unused */

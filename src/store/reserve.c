@@ -56,7 +56,8 @@ static enum status lengthen(const struct store_reserve *reserve, uint64_t bytes)
 static uint64_t piece_bytes(int fd, uint64_t bytes) {
     struct statfs info;
     bool is_btrfs = fstatfs(fd, &info) == 0 && info.f_type == BTRFS_SUPER_MAGIC;
-    return is_btrfs && info.f_bavail * (uint64_t)info.f_frsize >= bytes ? BTRFS_EXTENT_BYTES : bytes;
+    return is_btrfs && info.f_bavail * (uint64_t)info.f_frsize >= bytes ? BTRFS_EXTENT_BYTES
+                                                                        : bytes;
 }
 
 static bool allocate_range(int fd, uint64_t from, uint64_t to) {

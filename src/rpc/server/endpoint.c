@@ -13,14 +13,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* The flow-control window is 1/WINDOW_PART of the memory, within these bounds. Small messages need
- * no window update, and a larger window saves round trips on high-latency links. */
-#define WINDOW_BYTES_MIN (64 * KIB)
-#define WINDOW_BYTES_MAX (512 * KIB)
-#define WINDOW_PART 2048
-// NOLINTNEXTLINE(misc-redundant-expression): the two limits are independent
-_Static_assert(ADMISSION_SMALL_BYTES_MAX <= WINDOW_BYTES_MIN, "a small message needs no question");
-
 /* Limit on concurrent calls per connection; the client queues further calls without an error. Their
  * windows add up to a quarter of the memory. The minimum is enough for a client with one watch for
  * each of its users: most windows are empty, and the memory guard closes a connection that fills
@@ -64,7 +56,7 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
                              const struct rpc_listener_config *config) {
     const struct rpc_server *server = endpoint->server;
     size_t memory_bytes = server->memory_bytes;
-    size_t window_bytes = within(memory_bytes / WINDOW_PART, WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
+    size_t window_bytes = admission_window_bytes(memory_bytes);
     size_t streams = within(memory_bytes / 4 / window_bytes, STREAMS_MIN, STREAMS_MAX);
     if (server->streams_max > 0 && server->streams_max < streams && endpoint != server->endpoints)
         streams = server->streams_max; /* not for the gateway, whose connections serve many */

@@ -143,7 +143,7 @@ static size_t allowance(const struct rpc__guard *guard) {
     size_t bytes = SUSPICIOUS_BYTES + 2 * ADMISSION_CALL_BYTES * atomic_load(&server->in_flight);
     for (enum admission_class class = 0; class < (enum admission_class)ADMISSION_CLASSES; class ++)
         if (class != ADMISSION_CALLS && class != ADMISSION_SMALL_REQUESTS &&
-            class != ADMISSION_BULK_REQUESTS)
+            class != ADMISSION_BULK_REQUESTS && class != ADMISSION_WINDOWS)
             bytes += admission_used(server->admission, class);
     return bytes;
 }

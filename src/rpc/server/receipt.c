@@ -95,6 +95,12 @@ void rpc__receipt_leave(struct rpc__queue *queue, struct rpc__receipt *receipt) 
     admit_later(queue);
 }
 
+bool rpc__receipt_may_wait(const struct rpc_call *call) {
+    struct rpc__receipt receipt = {0};
+    describe(&receipt, call->queue->server, call->route, call->client, ADMISSION_SIZE_UNKNOWN);
+    return admission_gate_may_wait(&call->queue->receipts.gate, &receipt.ticket);
+}
+
 void rpc__receipt_enter(struct rpc_call *call, size_t bytes,
                         void (*on_admitted)(struct rpc__receipt *receipt)) {
     describe(&call->receipt, call->queue->server, call->route, call->client, bytes);

@@ -38,6 +38,8 @@ struct rpc__receipts {
 };
 
 void rpc__receipts_init(struct rpc__queue *queue);
+/* False: a new call must be refused, because its message would wait in memory that is not free. */
+bool rpc__receipt_may_wait(const struct rpc_call *call);
 /* Requests admission for a call's message; `bytes` may be ADMISSION_SIZE_UNKNOWN. `on_admitted`
  * runs at once or later. */
 void rpc__receipt_enter(struct rpc_call *call, size_t bytes,

@@ -62,20 +62,24 @@ static bool reserve_call(struct rpc_call *call) {
     return is_admitted;
 }
 
-void rpc__receive(struct rpc_call *call) {
-    bool is_admitted = reserve_call(call);
-    call->receipt.on_stalled = give_up;
-    if (is_admitted && rpc__method_has_body(call->method)) {
-        rpc__receipt_enter(call, ADMISSION_SIZE_UNKNOWN, start_receiving);
-        return;
-    }
+static void refuse(struct rpc_call *call, enum admission_class class, const char *detail) {
     rpc__use_begin(call);
-    if (is_admitted) {
+    admission_count_refusal(call->queue->server->admission, class);
+    rpc__call_refuse_status(call, STATUS_OVERLOAD, detail);
+}
+
+void rpc__receive(struct rpc_call *call) {
+    call->receipt.on_stalled = give_up;
+    if (!reserve_call(call)) {
+        refuse(call, ADMISSION_CALLS, "too many calls are open: raise MEMORY_MB");
+    } else if (call->method->access != RPC__FOR_NODES && !rpc__receipt_may_wait(call)) {
+        refuse(call, ADMISSION_WINDOWS, "too many large requests wait for memory: raise MEMORY_MB");
+    } else if (rpc__method_has_body(call->method)) {
+        rpc__receipt_enter(call, ADMISSION_SIZE_UNKNOWN, start_receiving);
+    } else {
+        rpc__use_begin(call);
         rpc__call_begin(call);
-        return;
     }
-    admission_count_refusal(call->queue->server->admission, ADMISSION_CALLS);
-    rpc__call_refuse_status(call, STATUS_OVERLOAD, "too many calls are open: raise MEMORY_MB");
 }
 
 static void begin_forwarded(struct rpc__receipt *receipt) {

@@ -146,6 +146,54 @@ static void the_parts_of_bulk_messages_do_not_pass_through_the_small_class(void 
     assert_false(is_admitted(enter(OTHER_WRITER + 10, ADMISSION_SIZE_UNKNOWN)));
 }
 
+static bool may_wait(admission_client client) {
+    const struct admission_ticket ticket = {.entry.client = client,
+                                            .message_bytes = ADMISSION_SIZE_UNKNOWN};
+    return admission_gate_may_wait(&gate, &ticket);
+}
+
+/* Returns how many of 100 further calls may wait, while another class holds `other_bytes`. */
+static size_t count_waiting(admission_client client, size_t other_bytes) {
+    struct admission_reservation other;
+    admission_reservation_init(&other, admission, ADMISSION_LISTS, BYSTANDER);
+    admission_resize(&other, other_bytes);
+    size_t count = 0;
+    for (; count < 100 && may_wait(client); count++)
+        assert_false(is_admitted(enter(client, ADMISSION_SIZE_UNKNOWN)));
+    assert_true(may_wait(BYSTANDER));
+    admission_release(&other);
+    return count;
+}
+
+static void given_many_large_messages(admission_client client) {
+    for (size_t i = 0; i < 8; i++)
+        given_a_message(client, MIB);
+}
+
+static void large_messages_wait_only_in_memory_that_is_free(void **state) {
+    (void)state;
+    given_many_large_messages(OTHER_WRITER);
+    given_a_bulk_writer();
+    size_t free_bytes =
+        (ADMISSION_RESERVED_PARTS + ADMISSION_POOL_PARTS) * MIB - admission_used_total(admission);
+    assert_int_equal(count_waiting(OTHER_WRITER, free_bytes), 16); /* each client gets these */
+    assert_int_equal(count_waiting(OTHER_WRITER, free_bytes - 3 * MIB), 32);
+    assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), 3 * MIB);
+    assert_int_equal(count_waiting(OTHER_WRITER, 0), 100);
+    assert_true(admission_has_room(admission, ADMISSION_LISTS,
+                                   admission_maximum(admission, ADMISSION_LISTS)));
+}
+
+static void a_rare_large_message_gets_no_call_refused(void **state) {
+    (void)state;
+    given_many_large_messages(OTHER_WRITER);
+    given_a_message(OTHER_WRITER, 100);
+    given_a_message(OTHER_WRITER, MIB);
+    given_a_bulk_writer();
+    assert_int_equal(count_waiting(OTHER_WRITER, ADMISSION_PARTS * MIB), 100);
+    assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(small_messages_pass_bulk_data),
@@ -155,6 +203,8 @@ int main(void) {
         TEST(a_late_sender_leaves_the_small_class),
         TEST(random_traffic_drains),
         TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),
+        TEST(large_messages_wait_only_in_memory_that_is_free),
+        TEST(a_rare_large_message_gets_no_call_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
