@@ -7,6 +7,12 @@
 
 _Static_assert(ADMISSION_CLASSES <= NODE_ADMISSION_CLASSES_MAX, "every class is reported");
 
+/* A client with a backlog of responses to writes leaves a part of the pool free. A small node needs
+ * that to log and flush the same writes. */
+#define BACKLOG_BYTES_MIN MIB
+#define HEADROOM_PART 5
+#define HEADROOM_BYTES_MAX (16 * MIB)
+
 #define ROW(name, label, reserve, maximum, ceiling, rule) \
     {label, reserve, maximum, ceiling, ADMISSION_##rule},
 
@@ -147,14 +153,16 @@ size_t admission__limit_now(const struct admission *admission, enum admission_cl
 
 /* Other responses give way as they leave, but calls and the long-lived classes do not. The margin
  * keeps a write from displacing a list of the largest size. */
-size_t admission__forced_limit(const struct admission *admission) {
+size_t admission__forced_limit(const struct admission *admission, admission_client client) {
     size_t held_bytes = 0;
     for (enum admission_class i = 0; i < (enum admission_class)ADMISSION_CLASSES; i++)
         if (i == ADMISSION_CALLS || is_long_lived(i))
             held_bytes += admission__borrowed(admission, i);
     size_t margin_bytes = admission->pool_bytes - admission_maximum(admission, ADMISSION_LISTS);
-    return admission->pool_bytes -
-           least(admission__excess(held_bytes, margin_bytes), admission->long_lived_bytes_max);
+    held_bytes = admission__excess(held_bytes, margin_bytes);
+    if (admission__used_by(admission, ADMISSION_LISTS, client) > BACKLOG_BYTES_MIN)
+        held_bytes += least(admission->pool_bytes / HEADROOM_PART, HEADROOM_BYTES_MAX);
+    return admission->pool_bytes - least(held_bytes, admission->long_lived_bytes_max);
 }
 
 bool admission__fits(const struct admission *admission, enum admission_class class,

@@ -164,8 +164,8 @@ bool admission_reserve_by_force(struct admission_reservation *r, size_t bytes, u
                   admission__excess(admission__used_by(admission, ADMISSION_RESPONSES, 0),
                                     admission_maximum(admission, ADMISSION_RESPONSES));
     size_t own = admission__used_by(admission, ADMISSION_LISTS, r->entry.client) + bytes;
-    size_t lacking =
-        least(used, admission__excess(used + bytes, admission__forced_limit(admission)));
+    size_t limit = admission__forced_limit(admission, r->entry.client);
+    size_t lacking = least(used, admission__excess(used + bytes, limit));
     lacking = evict_stalled(admission, ADMISSION_LISTS, LACKS_CLASS, lacking, now_ms);
     while (lacking > 0 && (victim = find_heaviest(admission, own)) != NULL) {
         victim->verdict = ADMISSION_DISPLACED;
