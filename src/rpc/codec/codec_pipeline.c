@@ -15,6 +15,10 @@
  * numbers of at most 10 bytes each, including those of the enclosing messages. */
 #define HEAD_BYTES_MAX ((size_t)160)
 
+/* PipelineResponse.responses and PipelinedResponse.message, both length-delimited. */
+#define RESPONSES_TAG (1 << 3 | 2)
+#define MESSAGE_TAG (2 << 3 | 2)
+
 /* ---- Parts ----------------------------------------------------------------------------------- */
 
 void rpc__map_request(struct rpc__map *m, phalanx_v1_PipelinedRequest *message,
@@ -51,15 +55,40 @@ size_t rpc__pipelined_response_bytes_max(const struct rpc__pipelined_response *r
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
+static void put_response(struct wire_writer *w, struct bytes fields, struct bytes message) {
+    wire_put(w, fields.data, fields.len);
+    if (message.len > 0) {
+        wire_put_u8(w, MESSAGE_TAG);
+        wire_put_bytes(w, message);
+    }
+}
+
+static void put_responses(struct wire_writer *w, struct bytes fields, struct bytes message) {
+    struct wire_writer counter = wire_counter();
+    put_response(&counter, fields, message);
+    wire_put_u8(w, RESPONSES_TAG);
+    wire_put_varint(w, counter.len);
+    put_response(w, fields, message);
+}
+
+/* upb encodes all fields but the message. Its buffer is a power of two, and an unread response
+ * would hold up to twice the memory that it is charged for. */
 grpc_slice rpc__pipeline_response_encode(const struct rpc__pipelined_response *response) {
     _Alignas(max_align_t) char block[BLOCK_BYTES];
     upb_Arena *arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);
-    phalanx_v1_PipelineResponse *message = rpc__allocated(phalanx_v1_PipelineResponse_new(arena));
-    rpc__map_response(&(struct rpc__map){.arena = arena},
-                      rpc__allocated(phalanx_v1_PipelineResponse_add_responses(message, arena)),
-                      (struct rpc__pipelined_response *)response);
-    grpc_slice slice = rpc__encode(message, &phalanx_v1_PipelineResponse_msginit,
-                                   rpc__pipelined_response_bytes_max(response));
+    struct rpc__pipelined_response head = *response;
+    head.message = bytes_of(NULL, 0);
+    phalanx_v1_PipelinedResponse *mapped = rpc__allocated(phalanx_v1_PipelinedResponse_new(arena));
+    rpc__map_response(&(struct rpc__map){.arena = arena}, mapped, &head);
+    struct bytes fields = {0};
+    fields.data =
+        rpc__allocated(phalanx_v1_PipelinedResponse_serialize(mapped, arena, &fields.len));
+
+    struct wire_writer counter = wire_counter();
+    put_responses(&counter, fields, response->message);
+    grpc_slice slice = grpc_slice_malloc_large(counter.len);
+    struct wire_writer writer = wire_writer_of(GRPC_SLICE_START_PTR(slice), counter.len);
+    put_responses(&writer, fields, response->message);
     upb_Arena_Free(arena);
     return slice;
 }
