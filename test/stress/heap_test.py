@@ -99,7 +99,8 @@ def run(node, method, transport, load):
     exchange(node, connections)
     for connection in connections:
         connection.close()
-    wait_until(lambda: not node.is_working(), 60, "that the node is idle")
+    # Its threads also pause between slow writes, whose memory would then count for the next load.
+    wait_until(lambda: not node.is_working() and not node.charged(only="calls"), 120, "that the node is idle")
     expect(node.server.is_running(), "the node has ended")
     return node.uncharged() > UNCHARGED_MIB_MAX or node.peak() > MEMORY_MB
 
