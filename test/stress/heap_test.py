@@ -106,7 +106,9 @@ def run(node, method, transport, load):
 
 
 def choose(methods):
-    for method, transport in itertools.product(methods.values(), ("grpc", "pipeline", "http")):
+    # Writes come last: they store gigabytes, which each Defragment or Hash would have to read.
+    ordered = sorted(methods.values(), key=lambda method: method.name in ("Put", "Txn"))
+    for method, transport in itertools.product(ordered, ("grpc", "pipeline", "http")):
         is_unary = not method.has_request_stream and not method.has_response_stream
         if not {"grpc": True, "pipeline": is_unary, "http": method.route}[transport]:
             continue
