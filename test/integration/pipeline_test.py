@@ -3,7 +3,7 @@
 
 import collections
 
-from support import expect, main, test
+from support import bulk, expect, main, test
 from support.cluster import STEADY
 from support.pipeline import GET, PUT, Pipeline, get, put, request
 from support.proto import etcd_kv, kv
@@ -86,6 +86,22 @@ def large_values_come_in_messages_that_any_client_takes(story):
         for response in message.responses:
             expect(kv.GetResponse.FromString(response.message).value == value)
             count += 1
+
+
+@test
+def large_reads_end_with_their_stream(story):
+    server = story.server(MEMORY_MB=128).start()
+    bulk.fill(server.client(), 4000, value=bytes(500))
+    stream = Pipeline(server.client())
+    count = 1000
+    ranges = etcd_kv.RangeRequest(**bulk.PREFIX)
+    stream.send(*(request(number, "/etcdserverpb.KV/Range", ranges) for number in range(count)))
+    next(stream.stream)
+    stream.stream.cancel()
+    wait_until(lambda: not server.metric('phalanx_admission_used_bytes{class="calls"}'), 60, "that the calls end")
+    served = sum(float(line.split()[-1]) for line in server.http("/metrics")[1].splitlines()
+                 if line.startswith("grpc_server_handled_total") and '"Range"' in line and '"OK"' in line)
+    expect(0 < served < count / 2, served)
 
 
 @test

@@ -54,7 +54,7 @@ typedef void rpc__on_answer(void *asker, const struct rpc__answer *answer);
 struct rpc__origin {
     struct rpc__identity identity;
     const char *via;                        /* the way in, for the audit log */
-    grpc_call *grpc;                        /* NULL: the stream is over */
+    _Atomic(grpc_call *) grpc;              /* NULL: the stream is over */
     const struct admission_ticket *message; /* admission ticket of the current message */
     size_t page_bytes;                      /* these two as in struct kv_request */
     bool skips_count;

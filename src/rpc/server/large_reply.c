@@ -69,7 +69,9 @@ void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, 
 }
 
 bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now_ms) {
-    return now_ms < reply->deadline_at_ms && !atomic_load(&reply->call->is_closed);
+    const struct rpc__origin *origin = reply->call->origin;
+    return now_ms < reply->deadline_at_ms && !atomic_load(&reply->call->is_closed) &&
+           (origin == NULL || atomic_load(&origin->grpc) != NULL);
 }
 
 bool rpc_large_reply_yields(const struct rpc_large_reply *reply, size_t running_count,
