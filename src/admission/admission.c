@@ -7,12 +7,6 @@
 
 _Static_assert(ADMISSION_CLASSES <= NODE_ADMISSION_CLASSES_MAX, "every class is reported");
 
-/* A client with a backlog of responses to writes leaves a part of the pool free. A small node needs
- * that to log and flush the same writes. */
-#define BACKLOG_BYTES_MIN MIB
-#define HEADROOM_PART 5
-#define HEADROOM_BYTES_MAX (16 * MIB)
-
 #define ROW(name, label, reserve, maximum, ceiling, rule) \
     {label, reserve, maximum, ceiling, ADMISSION_##rule},
 
@@ -89,6 +83,15 @@ size_t admission_used_total(const struct admission *admission) {
     return bytes;
 }
 
+void admission_note_resident(struct admission *admission, size_t bytes) {
+    atomic_store_explicit(&admission->resident_bytes, bytes, memory_order_relaxed);
+}
+
+bool admission_is_memory_low(const struct admission *admission) {
+    return atomic_load_explicit(&admission->resident_bytes, memory_order_relaxed) >
+           admission->memory_bytes / 8 * 7;
+}
+
 /* ---- Limits ---------------------------------------------------------------------------------- */
 
 static bool is_long_lived(size_t class) {
@@ -149,20 +152,6 @@ size_t admission__limit_now(const struct admission *admission, enum admission_cl
                               admission__excess(admission->classes[ADMISSION_LISTS].awaited_bytes,
                                                 admission__borrowed(admission, ADMISSION_LISTS)));
     return limit_with(admission, class, free_bytes);
-}
-
-/* Other responses give way as they leave, but calls and the long-lived classes do not. The margin
- * keeps a write from displacing a list of the largest size. */
-size_t admission__forced_limit(const struct admission *admission, admission_client client) {
-    size_t held_bytes = 0;
-    for (enum admission_class i = 0; i < (enum admission_class)ADMISSION_CLASSES; i++)
-        if (i == ADMISSION_CALLS || is_long_lived(i))
-            held_bytes += admission__borrowed(admission, i);
-    size_t margin_bytes = admission->pool_bytes - admission_maximum(admission, ADMISSION_LISTS);
-    held_bytes = admission__excess(held_bytes, margin_bytes);
-    if (admission__used_by(admission, ADMISSION_LISTS, client) > BACKLOG_BYTES_MIN)
-        held_bytes += least(admission->pool_bytes / HEADROOM_PART, HEADROOM_BYTES_MAX);
-    return admission->pool_bytes - least(held_bytes, admission->long_lived_bytes_max);
 }
 
 bool admission__fits(const struct admission *admission, enum admission_class class,

@@ -59,9 +59,9 @@ void admission_reservation_init(struct admission_reservation *r, struct admissio
 MUST_USE bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t now_ms);
 
 /* Reserves memory for a write's response, which cannot wait. `r` moves to ADMISSION_LISTS and may
- * take what calls and the long-lived classes leave of the pool. Beyond that, stalled lists are
- * evicted, then the lists of clients that hold more than this client would. False: eviction does
- * not free enough. */
+ * fill the whole pool. Beyond that, stalled lists are evicted, then the lists of clients that hold
+ * more than this client would. False: eviction does not free enough, or memory is low and this
+ * client has a backlog. */
 MUST_USE bool admission_reserve_by_force(struct admission_reservation *r, size_t bytes,
                                          uint64_t now_ms);
 
@@ -94,6 +94,11 @@ MUST_USE bool admission_take_eviction(struct admission_reservation *r, uint64_t 
 uint64_t admission_shortages(const struct admission *admission);
 
 /* ---- Queries --------------------------------------------------------------------------------- */
+
+/* The classes that cannot wait may exceed the pool together. They are cut back only while the
+ * process's measured memory is above 7/8 of its limit, so that a wrong estimate refuses nothing. */
+void admission_note_resident(struct admission *admission, size_t bytes);
+bool admission_is_memory_low(const struct admission *admission);
 
 enum admission_level {
     ADMISSION_CALM,

@@ -20,6 +20,11 @@
 /* What a running read counts for, because it reserves memory only once it knows its size. */
 #define RUNNING_BYTES (4 * MIB)
 
+/* A client has a backlog if it holds this much of the lists, and they take this part of the
+ * pool. */
+#define BACKLOG_BYTES_MIN MIB
+#define BACKLOG_PART 4
+
 static uint64_t client_progress_at_ms(const struct admission *admission, admission_client client) {
     return admission->accounts[admission_account(client)].progress_at_ms;
 }
@@ -153,19 +158,27 @@ void admission__relieve(struct admission *admission, enum admission_class class,
     admission->shortages++;
 }
 
+static bool has_backlog(const struct admission *admission, admission_client client) {
+    return admission__used_by(admission, ADMISSION_LISTS, client) > BACKLOG_BYTES_MIN &&
+           admission_used(admission, ADMISSION_LISTS) > admission->pool_bytes / BACKLOG_PART;
+}
+
 bool admission_reserve_by_force(struct admission_reservation *r, size_t bytes, uint64_t now_ms) {
     struct admission *admission = r->admission;
     struct admission_reservation *victim;
     CHECK(r->bytes == 0 && r->wanted_bytes == 0);
     r->class = ADMISSION_LISTS;
+    if (admission_is_memory_low(admission) && has_backlog(admission, r->entry.client)) {
+        admission_count_refusal(admission, ADMISSION_LISTS);
+        return false;
+    }
     pthread_mutex_lock(&admission->lock);
     /* Copies of such responses wait on the links to other nodes, and nothing else bounds those. */
     size_t used = admission_used(admission, ADMISSION_LISTS) +
                   admission__excess(admission__used_by(admission, ADMISSION_RESPONSES, 0),
                                     admission_maximum(admission, ADMISSION_RESPONSES));
     size_t own = admission__used_by(admission, ADMISSION_LISTS, r->entry.client) + bytes;
-    size_t limit = admission__forced_limit(admission, r->entry.client);
-    size_t lacking = least(used, admission__excess(used + bytes, limit));
+    size_t lacking = least(used, admission__excess(used + bytes, admission->pool_bytes));
     lacking = evict_stalled(admission, ADMISSION_LISTS, LACKS_CLASS, lacking, now_ms);
     while (lacking > 0 && (victim = find_heaviest(admission, own)) != NULL) {
         victim->verdict = ADMISSION_DISPLACED;

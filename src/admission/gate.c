@@ -147,7 +147,7 @@ static void admit(struct admission_gate *gate, struct admission_ticket *ticket) 
 
 bool admission_gate_may_wait(struct admission_gate *gate, const struct admission_ticket *ticket) {
     const struct admission *admission = gate->admission;
-    size_t bytes = predict_buffered(gate, ticket);
+    size_t bytes = admission_is_memory_low(admission) ? predict_buffered(gate, ticket) : 0;
     return bytes == 0 ||
            admission__used_by(admission, ADMISSION_WINDOWS, ticket->entry.client) <
                FEW_WINDOWS * admission_window_bytes(admission->memory_bytes) ||

@@ -68,8 +68,7 @@ struct admission_gate {
 void admission_gate_init(struct admission_gate *gate, struct admission *admission,
                          size_t gate_count);
 
-/* False: so many of this client's large messages wait already that its next call must be
- * refused. */
+/* False: memory is low, and many large messages of this client wait. Refuse its new call. */
 bool admission_gate_may_wait(struct admission_gate *gate, const struct admission_ticket *ticket);
 /* True: the ticket is admitted. Otherwise it waits for admission_gate_next(). */
 MUST_USE bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *ticket);

@@ -30,6 +30,7 @@ struct admission__account {
 struct admission {
     atomic_size_t refs;
     size_t memory_bytes;
+    atomic_size_t resident_bytes;
     size_t pool_bytes;
     size_t long_lived_bytes_max;
     _Atomic uint64_t shortages;
@@ -53,8 +54,6 @@ size_t admission__used_by(const struct admission *admission, enum admission_clas
 size_t admission__borrowed(const struct admission *admission, enum admission_class class);
 /* The limit of a class, given what other classes borrow and the next waiting list needs. */
 size_t admission__limit_now(const struct admission *admission, enum admission_class class);
-/* The limit of ADMISSION_LISTS for responses to the writes of a client. */
-size_t admission__forced_limit(const struct admission *admission, admission_client client);
 /* Whether an item that holds `held_bytes` of the class can grow to `bytes`. */
 bool admission__fits(const struct admission *admission, enum admission_class class,
                      size_t held_bytes, size_t bytes);

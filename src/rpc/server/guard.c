@@ -169,8 +169,9 @@ bool rpc__guard_is_guilty(uint64_t debt_bytes, size_t unexplained_bytes, size_t 
 static void relieve(struct rpc__guard *guard, size_t unexplained_bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
     struct rpc__debtor debtor = rpc__connections_mark();
-    bool is_guilty = rpc__guard_is_guilty(debtor.debt_bytes, unexplained_bytes,
-                                          admission_used_total(server->admission));
+    size_t charged_bytes = admission_used_total(server->admission);
+    charged_bytes -= least(charged_bytes, admission_used(server->admission, ADMISSION_WINDOWS));
+    bool is_guilty = rpc__guard_is_guilty(debtor.debt_bytes, unexplained_bytes, charged_bytes);
     (void)malloc_trim(0);
     if (is_guilty && is_too_much(guard, memory_bytes(guard)))
         rpc__connection_shed(debtor.index);
@@ -198,6 +199,7 @@ size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_b
 
 static void tick(struct rpc__guard *guard) {
     size_t bytes = memory_bytes(guard);
+    admission_note_resident(CONTAINER_OF(guard, struct rpc_server, guard)->admission, bytes);
     uint64_t messages = message_bytes(guard);
     size_t grown_bytes = rpc__guard_note(guard, bytes, messages);
     if (grown_bytes > 0 && is_too_much(guard, bytes))

@@ -174,6 +174,7 @@ static void large_messages_wait_only_in_memory_that_is_free(void **state) {
     (void)state;
     given_many_large_messages(OTHER_WRITER);
     given_a_bulk_writer();
+    admission_note_resident(admission, ADMISSION_PARTS * MIB);
     size_t free_bytes =
         (ADMISSION_RESERVED_PARTS + ADMISSION_POOL_PARTS) * MIB - admission_used_total(admission);
     assert_int_equal(count_waiting(OTHER_WRITER, free_bytes), 16); /* each client gets these */
@@ -184,12 +185,20 @@ static void large_messages_wait_only_in_memory_that_is_free(void **state) {
                                    admission_maximum(admission, ADMISSION_LISTS)));
 }
 
+static void a_prediction_alone_gets_no_call_refused(void **state) {
+    (void)state;
+    given_many_large_messages(OTHER_WRITER);
+    given_a_bulk_writer();
+    assert_int_equal(count_waiting(OTHER_WRITER, ADMISSION_PARTS * MIB), 100);
+}
+
 static void a_rare_large_message_gets_no_call_refused(void **state) {
     (void)state;
     given_many_large_messages(OTHER_WRITER);
     given_a_message(OTHER_WRITER, 100);
     given_a_message(OTHER_WRITER, MIB);
     given_a_bulk_writer();
+    admission_note_resident(admission, ADMISSION_PARTS * MIB);
     assert_int_equal(count_waiting(OTHER_WRITER, ADMISSION_PARTS * MIB), 100);
     assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), 0);
 }
@@ -204,6 +213,7 @@ int main(void) {
         TEST(random_traffic_drains),
         TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),
         TEST(large_messages_wait_only_in_memory_that_is_free),
+        TEST(a_prediction_alone_gets_no_call_refused),
         TEST(a_rare_large_message_gets_no_call_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -210,41 +210,18 @@ static void a_write_displaces_only_a_client_that_holds_more(void **state) {
     assert_true(admission_take_eviction(list, NOW_MS));
 }
 
-/* How much so many clients get in all. */
-static size_t forced_mib(admission_client clients) {
-    admission_client mib = 0;
-    while (admission_reserve_by_force(given(ADMISSION_LISTS, 1 + mib % clients, 0), MIB, NOW_MS))
-        mib++;
-    for (size_t i = 0; i <= mib; i++)
-        admission_release(&items[--item_count]);
-    return mib;
-}
-
-static void responses_to_writes_share_the_pool_with_streams_and_calls(void **state) {
+static void a_backlog_of_responses_to_writes_stops_growing_while_memory_is_low(void **state) {
     (void)state;
-    given(ADMISSION_PAGES, BOB, 20 * MIB);
-    given(ADMISSION_LEASES, 0, 4 * MIB);
-    assert_int_equal(forced_mib(100), ADMISSION_POOL_PARTS);
-    given(ADMISSION_STREAMS, ANN, 21 * MIB); /* 1 MiB is their reserve */
-    assert_int_equal(forced_mib(100), ADMISSION_POOL_PARTS - 20);
-    given(ADMISSION_CALLS, ANN, 10 * MIB);
-    assert_int_equal(forced_mib(100), ADMISSION_POOL_PARTS - 30);
-    given(ADMISSION_CALLS, BOB, 30 * MIB);
-    assert_int_equal(forced_mib(100), ADMISSION_POOL_PARTS - ADMISSION_LONG_LIVED_PARTS);
-}
-
-static void a_client_with_a_backlog_leaves_a_fifth_of_the_pool(void **state) {
-    (void)state;
-    assert_int_equal(forced_mib(1), ADMISSION_POOL_PARTS * 4 / 5);
-}
-
-static void a_write_does_not_displace_the_largest_list_beside_many_streams(void **state) {
-    (void)state;
-    given(ADMISSION_STREAMS, EVE, 21 * MIB);
-    struct admission_reservation *list =
-        given_unread(ADMISSION_LISTS, ANN, admission_limit(admission, ADMISSION_LISTS));
+    struct admission_reservation *list = given_unread(ADMISSION_LISTS, EVE, 30 * MIB);
+    given(ADMISSION_LISTS, ANN, 2 * MIB);
+    admission_note_resident(admission, 84 * MIB);
+    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
+    admission_note_resident(admission, 85 * MIB);
+    assert_false(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
     assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, BOB, 0), 4 * MIB, NOW_MS));
     assert_false(admission_take_eviction(list, NOW_MS));
+    admission_release(list); /* something else uses the memory */
+    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
 }
 
 static void a_client_is_receiving_only_while_it_takes_a_backlog(void **state) {
@@ -297,9 +274,7 @@ int main(void) {
         TEST(a_client_that_has_its_share_evicts_only_itself),
         TEST(a_response_that_a_stream_has_queued_counts_once_against_writes),
         TEST(a_write_displaces_only_a_client_that_holds_more),
-        TEST(responses_to_writes_share_the_pool_with_streams_and_calls),
-        TEST(a_client_with_a_backlog_leaves_a_fifth_of_the_pool),
-        TEST(a_write_does_not_displace_the_largest_list_beside_many_streams),
+        TEST(a_backlog_of_responses_to_writes_stops_growing_while_memory_is_low),
         TEST(a_client_is_receiving_only_while_it_takes_a_backlog),
         TEST(inherited_leases_leave_room_for_their_clients),
         TEST(idle_connections_leave_room_for_streams),
