@@ -42,7 +42,8 @@ struct members {
     raft_index roster_index; /* of the stored one; UINT64_MAX: unreadable, and never replaced */
     uint64_t own_id;         /* in etcd's API; outlasts this node's removal */
     STAILQ_HEAD(, member_request) deferred; /* until the autopilot's change is done */
-    struct raft_configuration settled;      /* the last applied one that is not joint */
+    size_t asked_count;                /* changes of operators that the replica has not finished */
+    struct raft_configuration settled; /* the last applied one that is not joint */
 };
 
 /* autopilot_runner.c */

@@ -12,6 +12,9 @@
 
 #define REMOVED_ABSENT_SETTING "removed from etcd"
 
+/* Changes that wait for the replica. Each holds a whole roster, and only one can run. */
+#define ASKED_CHANGES_MAX 64
+
 /* A call on its way to the loop. */
 struct member_request {
     struct callback event;
@@ -119,6 +122,7 @@ void members__request_done(struct replica_change *replica) {
     else
         rpc_reply_status(change->rpc, replica->status, replica->status != STATUS_OK && !is_begun,
                          replica->detail[0] != '\0' ? replica->detail : NULL);
+    change->members->asked_count--;
     free(change);
 }
 
@@ -141,6 +145,7 @@ static struct asked_change *new_change(struct members *m, const struct member_re
                                        const struct replica_change *replica) {
     struct asked_change *change = calloc(1, sizeof *change);
     CHECK(change);
+    m->asked_count++;
     change->members = m;
     change->rpc = request->rpc;
     change->replica = *replica;
@@ -294,6 +299,9 @@ static void start_change(struct members *m, const struct member_request *request
                          "another membership change is in progress");
     else if (goes_elsewhere(m, request))
         return;
+    else if (m->asked_count >= ASKED_CHANGES_MAX)
+        rpc_reply_status(request->rpc, STATUS_OVERLOAD, true,
+                         "too many membership changes are waiting");
     else if (request->change.kind == RPC_CHANGE_UPDATE)
         update(m, request);
     else if (request->change.peer_urls[0] != '\0')
