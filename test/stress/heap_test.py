@@ -44,6 +44,7 @@ SHORT_FORM = "|".join((
     r"KVService/Get grpc many, unread",
     r"Watch/Watch grpc (create_request.key of 60 KiB, streamed$|.*key of 1400 KiB, streamed, unread)",
     r"Lock/Lock grpc name of 60 KiB, unread",
+    r"v1.ServerReflection/\w+ grpc host of 60 KiB, unread",
     r"KV/Txn http compare repeated to (100|1400) ",
 ))
 
