@@ -68,6 +68,10 @@ class ProbedServer:
         """The most by which the heap has exceeded the ledger."""
         return (self._shared.uncharged_bytes - self._idle_bytes) / MIB
 
+    def ledger(self):
+        """As of the last allocation. The metrics lag by up to a second."""
+        return self._shared.ledger_bytes / MIB
+
     def heap(self):
         """As soon as the node is idle."""
         return (self._resting_bytes() - self._idle_bytes) / MIB

@@ -96,12 +96,14 @@ def exchange(node, connections):
 def run(node, method, transport, load):
     """Returns whether the heap has exceeded a bound."""
     node.reset()
+    before = node.ledger()
     connections = connect(node.server.address, method, transport, load)
     exchange(node, connections)
     for connection in connections:
         connection.close()
     # Its threads also pause between slow writes, whose memory would then count for the next load.
-    wait_until(lambda: not node.is_working() and not node.charged(only="calls"), 120, "that the node is idle")
+    wait_until(lambda: not node.is_working() and (node.ledger() < before + 1 or not node.charged(only="calls")),
+               120, "that the node is idle")
     expect(node.server.is_running(), "the node has ended")
     return node.uncharged() > UNCHARGED_MIB_MAX or node.peak() > MEMORY_MB
 
