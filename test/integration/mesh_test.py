@@ -12,7 +12,7 @@ import threading
 import time
 import urllib.request
 
-from support import expect, main, test
+from support import NotApplicable, expect, main, test
 from support.client import insist
 from support.history import Clients, History
 from support.mesh import ADDRESSES, ROUND_TRIPS, Mesh, machine, quorum_trip, region_of
@@ -104,6 +104,10 @@ def clients_get_through_loss_and_late_packets(story):
     history.expect_all_well(mesh)
 
 
+def has_bbr():
+    return "bbr" in pathlib.Path("/proc/sys/net/ipv4/tcp_available_congestion_control").read_text()
+
+
 def lacking_bbr(story, node, **environment):
     """The members of which `phalanx doctor` says so."""
     told = json.loads(story.cli("doctor", "-o", "json", "-addr", node.address, **environment).out)
@@ -140,12 +144,37 @@ def clients_reach_their_nearest_node_and_peers_select_bbr(story):
     ask("top1.nearest.of", "put", "key", "value")
     for host, region in (("top1.nearest.of", "sin"), ("machine-ord.vm", "ord"), ("jnb", "jnb")):
         expect(ask(host, "status").startswith(machine(region)), host)
-    if "bbr" in pathlib.Path("/proc/sys/net/ipv4/tcp_available_congestion_control").read_text():
+    if has_bbr():
         wait_until(lambda: mesh.run("exec", "sin", "ss", "-ti", "dst", f"[{ADDRESSES['lhr']}]").count(" bbr ") == 2,
                    30, "that both connections to London use BBR")
         expect(not lacking_bbr(story, mesh[machine("sin")], PHALANX_CLUSTER_KEY=key))
     mesh.kill(mesh[machine("sin")])
     expect(ask("top1.nearest.of", "status").startswith(machine("fra")))
+
+
+@test
+def a_snapshot_is_sent_with_bbr(story):
+    mesh = Mesh(story, LOG_KEEP_ENTRIES=1, STATE_FLUSH_MS=100)
+    leader = mesh.wait_until_all_follow()
+    if not has_bbr():
+        raise NotApplicable("the kernel has no BBR")
+    behind = "jnb" if region_of(leader) == "sin" else "sin"
+    others = [region for region in ADDRESSES if region != behind]
+    mesh.run("kill", behind)
+    for number in range(20):
+        value = story.random.randbytes(200_000)
+        insist(lambda: leader.standing_client().put(f"key/{number}", value))
+    mesh.degrade(0, mbit=1)  # the transfer takes half a minute
+    mesh.run("start", behind)
+
+    def senders():
+        """Log entries use the connection that the follower dialed, so this finds only snapshots."""
+        sockets = "".join(mesh.run("exec", region, "ss", "-tin", "dst", f"[{ADDRESSES[behind]}]:9000")
+                          for region in others)
+        return re.findall(r"(bbr|cubic) .* bytes_acked:\d{6,}", sockets)
+
+    found = wait_until(senders, 60, "that the snapshot is on its way")
+    expect(found == ["bbr"], found)
 
 
 # Clients of one region, each of whom writes again once it has its answer. Prints the time of each one's

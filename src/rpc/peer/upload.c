@@ -30,6 +30,7 @@ struct rpc_upload {
     gpr_timespec start;
     uint64_t sent_bytes;
     bool is_sending;
+    bool has_opened; /* the initial metadata is here, or will never come */
     bool has_failed; /* what was sent did not get through: the status is on its way */
     bool has_ended;  /* the other side's status is here */
 
@@ -37,7 +38,8 @@ struct rpc_upload {
     grpc_byte_buffer *answer;
 };
 
-/* Tags: which of the two batches completed. */
+/* Tags: which batch completed. */
+static char opened_tag;
 static char sent_tag;
 static char ended_tag;
 
@@ -49,11 +51,11 @@ static void batch(struct rpc_upload *upload, const grpc_op *ops, size_t count, v
 
 /* Everything that the other side may ever say. */
 static void await_end(struct rpc_upload *upload) {
-    grpc_op ops[3] = {rpc__await_opening(&upload->end),
-                      {.op = GRPC_OP_RECV_MESSAGE},
-                      rpc__await_end(&upload->end)};
-    ops[1].data.recv_message.recv_message = &upload->answer;
-    batch(upload, ops, 3, &ended_tag);
+    grpc_op opening = rpc__await_opening(&upload->end);
+    grpc_op ops[2] = {{.op = GRPC_OP_RECV_MESSAGE}, rpc__await_end(&upload->end)};
+    ops[0].data.recv_message.recv_message = &upload->answer;
+    batch(upload, &opening, 1, &opened_tag);
+    batch(upload, ops, 2, &ended_tag);
 }
 
 /* False: nothing came in time. */
@@ -62,6 +64,10 @@ static bool take_event(struct rpc_upload *upload, gpr_timespec deadline) {
     if (event.type == GRPC_QUEUE_TIMEOUT)
         return false;
     CHECK(event.type == GRPC_OP_COMPLETE);
+    if (event.tag == &opened_tag) { /* gRPC 1.83 does not tell the peer's address before */
+        upload->has_opened = true;
+        (void)rpc__congestion_tune(upload->call); /* the links report a missing BBR */
+    }
     if (event.tag == &ended_tag)
         upload->has_ended = true;
     if (event.tag == &sent_tag) {
@@ -155,8 +161,6 @@ static enum status write_piece(struct rpc_upload *upload, struct bytes piece) {
     keep_pace(upload);
     if (is_over(upload))
         return STATUS_ABORTED;
-    if (upload->sent_bytes == 0)
-        (void)rpc__congestion_tune(upload->call); /* the links report a missing BBR */
     upload->sent_bytes += piece.len;
     start_to_send(upload, rpc__install_chunk_encode(piece), false);
     wait_until_sent(upload);
@@ -217,6 +221,7 @@ void rpc_upload_finish(struct rpc_upload *upload, bool is_whole, struct rpc_outc
     }
     upload->stall_ms += upload->sent_bytes / INSTALLED_BYTES_PER_MS;
     wait_for(upload, &upload->has_ended, true, "timed out waiting for a response");
+    wait_for(upload, &upload->has_opened, true, "timed out waiting for a response");
     conclude(upload, ret_outcome, ret_index);
     upload_free(upload);
 }
