@@ -145,7 +145,7 @@ def _with_long_text(method, path, size, transport, count):
     """So many requests, each with another text."""
     request = sample(method)
     if getattr(request, "ignore_value", False):
-        request.ignore_value = False
+        request.ignore_value, request.key = False, b"other"  # the sample's value must keep its size
     text = "lock" + "-" * (size - 4)
     setattr(_holder(request, path), path[-1].name, text.encode() if path[-1].type == path[-1].TYPE_BYTES else text)
     is_base64 = transport == "http" and path[-1].type == path[-1].TYPE_BYTES
