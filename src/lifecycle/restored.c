@@ -272,6 +272,7 @@ void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known
     if (!is_newcomer || !peer->standing.is_restored ||
         (PLANTED(blank_nodes_stay_outside) && !lifecycle__has_set_aside(l)))
         return;
+    adopt_source(l, &peer->standing); /* it may vote before it has applied any configuration */
     take_digest(&l->standing, bytes_of(peer->standing.digest, sizeof peer->standing.digest));
     l->standing.origin = peer->standing.origin;
     l->standing.voter_count = peer->standing.voter_count;

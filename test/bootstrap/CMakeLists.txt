@@ -23,6 +23,7 @@ phalanx_test(bootstrap/a_drill_stays_one_under_a_new_key sim bootstrap-sim --sto
 phalanx_test(bootstrap/a_cut_off_joiner_stays sim bootstrap-sim --story --seed 697)
 phalanx_test(bootstrap/an_operator_resolves_an_abandoned_seal sim bootstrap-sim --story --seed 261655649)
 phalanx_test(bootstrap/a_joiner_that_leads_knows_the_source sim bootstrap-sim --story --seed 3575121563)
+phalanx_test(bootstrap/joiners_without_the_founder_know_the_source sim bootstrap-sim --story --seed 981409837)
 
 phalanx_planted_program(bootstrap-sim-planted OF bootstrap-sim PLANTS bootstrap_sim lifecycle bootstrap)
 phalanx_planted_test(bootstrap-sim-planted)

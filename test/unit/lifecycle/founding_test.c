@@ -192,7 +192,7 @@ static void a_newcomer_adopts_the_source_once_it_knows_the_members(void **state)
     given_blank();
     node.cluster_id = CLUSTER;
     start();
-    CONNECT(2, "b", CLUSTER, SAME_STATE, .source = {LOST, 20, 0});
+    CONNECT(2, "b", CLUSTER, .source = {LOST, 20, 0});
     CONNECT(9, "x", CLUSTER, .source = {LOST, 30, 9});
     apply_members("ln");
     assert_int_equal(status()->facts.source.cluster_id, LOST);
@@ -208,13 +208,14 @@ static void a_newcomer_stores_the_state_that_its_cluster_began_with(void **state
     CONNECT(3, "c", LOST, OLDER_STATE);
     meet(2, CLUSTER, blank);
     assert_false(advertised().is_restored);
-    CONNECT(2, "b", CLUSTER, SAME_STATE, .etcd = etcd, .voter_count = 5);
-    CONNECT(3, "c", CLUSTER, OLDER_STATE);
+    CONNECT(2, "b", CLUSTER, SAME_STATE, .etcd = etcd, .voter_count = 5, .source = {LOST, 20, 0});
+    CONNECT(3, "c", CLUSTER, OLDER_STATE, .source = {LOST, 30, 9});
     assert_int_equal(advertised().voter_count, 5);
     start();
     assert_int_equal(advertised().digest[0], 1);
     assert_int_equal(advertised().origin.index, 10);
     assert_int_equal(advertised().etcd.count, 4);
+    assert_int_equal(advertised().source.revision, 20);
 }
 
 static void converted_voters_found_their_cluster_whatever_the_settings_say(void **state) {
