@@ -175,3 +175,7 @@ void kv_pin_read(struct kv_pin *pin, const struct kv_output *output,
         response.status = pin->failure;
     *ret_response = response;
 }
+
+void kv_pin_free_response(struct kv_pin *pin) {
+    arena_close(&pin->machine.results);
+}

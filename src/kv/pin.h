@@ -76,5 +76,7 @@ MUST_USE enum status kv_collector_finish(const struct kv_collector *collector,
  * check included. It borrows from the pin. Call it once. */
 void kv_pin_read(struct kv_pin *pin, const struct kv_output *output,
                  struct kv_response *ret_response);
+/* Frees what that response has borrowed, on the thread that has read it. */
+void kv_pin_free_response(struct kv_pin *pin);
 
 #endif

@@ -264,13 +264,15 @@ bool rpc_large_reply_run(struct rpc_large_reply *reply, struct kv_pin *pin,
         kv_pin_read(pin, &output, &response);
     if (response.status == STATUS_OK)
         response.status = complete(&b, &response);
+    if (response.status != STATUS_OK && response.status != STATUS_BUSY)
+        send_error(&b, &response);
+    /* The items go before their reservation does, or the next read would add its own to them. */
+    kv_pin_free_response(pin);
+    arena_close(&b.memory);
     if (response.status == STATUS_OK)
         send_buffer(&b);
     else if (response.status == STATUS_BUSY)
         admission_release(reply->memory);
-    else
-        send_error(&b, &response);
     rpc__reply_buffer_free(&b.buffer);
-    arena_close(&b.memory);
     return response.status != STATUS_BUSY;
 }
