@@ -5,6 +5,7 @@
 #include <expat.h>
 
 struct parser {
+    XML_Parser expat;
     struct backup_s3_document *document;
     bool has_failed;
     struct text_writer writer;
@@ -28,6 +29,17 @@ void backup__take_field(struct backup_s3_document *document, const char *name, c
         (void)snprintf(credentials->token, sizeof credentials->token, "%.*s", len, text);
     if (strcmp(name, "Expiration") == 0)
         (void)snprintf(document->expiration, sizeof document->expiration, "%.*s", len, text);
+}
+
+/* No store declares entities, and expanding nested ones can take much CPU time. */
+static void on_doctype(void *context, const char *name, const char *system_id,
+                       const char *public_id, int has_declarations) {
+    struct parser *p = context;
+    (void)name;
+    (void)system_id;
+    (void)public_id;
+    if (has_declarations)
+        (void)XML_StopParser(p->expat, XML_FALSE); /* fails only if it has stopped already */
 }
 
 static void on_start(void *context, const char *name, const char **attributes) {
@@ -63,11 +75,12 @@ static void on_end(void *context, const char *name) {
 }
 
 bool backup__parse_s3(struct bytes xml, struct backup_s3_document *document) {
-    struct parser p = {.document = document};
     XML_Parser expat = XML_ParserCreate(NULL);
     if (!expat)
         return false;
+    struct parser p = {.expat = expat, .document = document};
     XML_SetUserData(expat, &p);
+    XML_SetStartDoctypeDeclHandler(expat, on_doctype);
     XML_SetElementHandler(expat, on_start, on_end);
     XML_SetCharacterDataHandler(expat, on_text);
     bool is_parsed = XML_Parse(expat, (const char *)xml.data, (int)xml.len, true) == XML_STATUS_OK;

@@ -24,7 +24,7 @@ struct backup_s3_document {
 /* Store a field of an error or of credentials. Others are ignored. */
 void backup__take_field(struct backup_s3_document *document, const char *name, const char *text);
 
-/* Returns false if the XML is malformed or `visit` failed. */
+/* Returns false if the XML is malformed or has an internal DTD, or if `visit` failed. */
 bool backup__parse_s3(struct bytes xml, struct backup_s3_document *document);
 
 #endif
