@@ -130,6 +130,7 @@ endif()
 # One round on this build's server. `make stress` runs longer, on a server with sanitizers.
 phalanx_python_test(stress/api stress stress/api_stress.py --seconds 0 --seed 1)
 phalanx_python_test(stress/heap stress stress/heap_test.py)
+phalanx_python_test(stress/stream_turns stress stress/stream_turns_test.py)
 
 # test/fuzz/<name>_fuzz.c with its seeds in test/fuzz/corpus/<name>; a short
 # run each, new inputs stay in the build folder.

@@ -186,32 +186,6 @@ def the_requests_of_unread_pipelines_are_charged_and_evicted(story):
     expect(node.charged(only="stream_messages") > loads.LARGEST / MIB, "the other messages are not charged")
 
 
-@test
-def new_pipelines_whose_large_messages_arrive_slowly_are_not_refused(story):
-    node = ProbedServer(story, MEMORY_MB=MEMORY_MB)
-    methods = read_methods(node.server.wait_until_ready().client())
-    put = methods["/etcdserverpb.KV/Put"]
-    message = loads.encode(put.request(key=b"a", value=bytes(MIB)), put, "pipeline")
-    connections = [Grpc(node.server.address, methods[loads.PIPELINE], [[message]], (), is_reading=True)
-                   for _ in range(96)]
-    for connection in connections:
-        story.at_end(connection.close)
-        connection.send()
-        wait_until(connection.receive, 20, "the server's settings")
-        connection.may_open = 1
-    connections[0].send()  # only the first window
-    time.sleep(0.3)  # its turn ends
-    wait_until(connections[0].receive, 20, "a window for the rest")
-    for connection in connections[1:]:
-        connection.send()
-    end = time.monotonic() + 0.6  # the round trip of the others
-    while time.monotonic() < end:
-        exchange(node, connections[:1])
-    wait_until(lambda: exchange(node, connections) or all(one.received_bytes for one in connections), 60, "responses")
-    refused = node.server.metric('phalanx_admission_refused_total{class="stream_messages"}')
-    expect(refused == 0, refused, "puts were refused")
-
-
 def visit(port, request, version=None, protocols=()):
     with contextlib.ExitStack() as stack:
         connection = stack.enter_context(socket.create_connection(("127.0.0.1", port), patient(20)))

@@ -11,11 +11,15 @@
 
 #include "os/clock.h"
 #include "rpc/server/call.h"
+#include "rpc/transport/connections.h"
 
 #define TICK_MS 50
 #define LATE_TICKS 2
 #define LATE_BULK_TICKS 15 /* for a message that may be large */
 #define REFUSAL_TICKS (ADMISSION_STALL_MS / TICK_MS)
+
+/* More than a TLS handshake and headers take, and less than a bulk message may send unasked. */
+#define BEGUN_BYTES_MIN (ADMISSION_WINDOW_BYTES_MIN / 2)
 
 static struct admission *admission_of(const struct rpc__queue *queue) {
     return queue->server->admission;
@@ -134,13 +138,7 @@ static void begin_turn(struct rpc__receipt *receipt) {
     turn->run(turn);
 }
 
-static const struct rpc__route *route_of(const struct rpc__queue *queue,
-                                         const struct rpc__receipt *receipt) {
-    return &queue->server->routes[receipt->ticket.method];
-}
-
 bool rpc__turn_take_again(struct rpc__turn *turn) {
-    turn->queue->receipts.late_route = route_of(turn->queue, &turn->receipt);
     if (!try_to_enter(turn->queue, &turn->receipt))
         return false;
     hold_turn(turn);
@@ -161,11 +159,12 @@ void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
 
 /* ---- Slow senders ---------------------------------------------------------------------------- */
 
-/* Many new streams never send anything. But once one has turned out to be slow, short turns would
- * ask for more messages than can wait in memory. */
+/* Many new streams never send anything, so their turn is short. One that has begun a bulk message
+ * keeps its turn, or the gate would ask for more messages than can wait in memory. */
 static void age_stream(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    bool is_bulk = receipt->ticket.lane == ADMISSION_LANE_BULK ||
-                   route_of(queue, receipt) == queue->receipts.late_route;
+    const struct admission_ticket *ticket = &receipt->ticket;
+    bool is_bulk = ticket->lane == ADMISSION_LANE_BULK ||
+                   rpc__connection_undelivered_bytes(ticket->entry.client) >= BEGUN_BYTES_MIN;
     if (++receipt->ticks >= (is_bulk ? LATE_BULK_TICKS : LATE_TICKS))
         rpc__receipt_leave(queue, receipt);
 }
@@ -182,8 +181,6 @@ static void on_tick(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, receipts.tick);
     bool has_waiting = admission_gate_has_waiting(&queue->receipts.gate);
     bool has_streams = false;
-    if (!has_waiting)
-        queue->receipts.late_route = NULL;
     struct rpc__receipt *next = LIST_FIRST(&queue->receipts.timed);
     while (next != NULL) {
         struct rpc__receipt *receipt = next;

@@ -34,8 +34,6 @@ struct rpc__receipts {
     struct rpc__timer tick;
     struct rpc__job admit;
     bool is_admitting; /* `admit` is due or running */
-    /* A stream of this method has sent a bulk message after its turn. NULL once nobody waits. */
-    const struct rpc__route *late_route;
     struct admission_gate gate;
 };
 

@@ -52,13 +52,14 @@
 static struct connection {
     _Atomic uint64_t cookie;          /* 0: none was accepted, or it is being closed */
     _Atomic(const void *) owner;      /* as passed to rpc__connection_enter() */
-    _Atomic uint64_t explained_bytes; /* traffic allowance earned since the last mark */
+    _Atomic uint64_t explained_bytes; /* traffic allowance earned since it was accepted */
     _Atomic uint64_t remote;          /* a hash of the other end's address and port */
     _Atomic uint64_t hello;           /* a hash of its ClientHello's random value; 0: none */
     atomic_bool is_aliased; /* messages count for a newer connection from the same address */
-    /* Guard thread only: the socket at the last mark, its traffic, and the unexplained part. */
+    /* Guard thread only: the socket at the last mark, its traffic and allowance, and its debt. */
     uint64_t marked_cookie;
     uint64_t received_bytes;
+    uint64_t credited_bytes;
     int64_t debt_bytes;
     /* Under `charge_lock`: the socket that holds memory, which may have been closed since. */
     uint64_t charged_cookie;
@@ -310,6 +311,16 @@ void rpc__connection_delivered(admission_client client, size_t bytes) {
                               memory_order_relaxed);
 }
 
+uint64_t rpc__connection_undelivered_bytes(admission_client client) {
+    size_t index = admission_account(client);
+    int fd = connection_open(index);
+    if (fd < 0)
+        return 0;
+    uint64_t bytes = info_of(fd).tcpi_bytes_received;
+    close(fd);
+    return bytes - least(bytes, atomic_load(&connections[index].explained_bytes));
+}
+
 /* Data in the receive buffer uses none of the process's memory yet. It also arrives in bursts, so
  * counting it would make a flooding client look silent for most of the time that memory grows. */
 static uint64_t bytes_read_from(int fd) {
@@ -325,13 +336,16 @@ static uint64_t mark(size_t index, int fd) {
     if (connections[index].marked_cookie != cookie) {
         connections[index].marked_cookie = cookie;
         connections[index].received_bytes = 0;
+        connections[index].credited_bytes = 0;
         connections[index].debt_bytes = 0;
     }
     uint64_t total = bytes_read_from(fd);
     uint64_t bytes = total - least(total, connections[index].received_bytes);
-    int64_t debt = connections[index].debt_bytes + (int64_t)bytes -
-                   (int64_t)atomic_exchange(&connections[index].explained_bytes, 0);
+    uint64_t explained = atomic_load(&connections[index].explained_bytes);
+    uint64_t credit = explained - least(explained, connections[index].credited_bytes);
+    int64_t debt = connections[index].debt_bytes + (int64_t)bytes - (int64_t)credit;
     connections[index].received_bytes += bytes;
+    connections[index].credited_bytes += credit;
     connections[index].debt_bytes = debt < -CREDIT_BYTES_MAX ? -CREDIT_BYTES_MAX : debt;
     return bytes;
 }

@@ -20,6 +20,9 @@ void rpc__connections_sweep(void);
 admission_client rpc__connection_client(int fd);
 /* A message of this client has reached the server. */
 void rpc__connection_delivered(admission_client client, size_t bytes);
+/* The traffic of this client that its delivered messages do not account for. The estimate is low
+ * once the client has delivered many, and 0 without TCP. */
+uint64_t rpc__connection_undelivered_bytes(admission_client client);
 /* The descriptor of the connection that brought a call; -1: unknown. gRPC may have closed it, and
  * another connection may have it. */
 int rpc__connection_of(grpc_call *call);

@@ -110,12 +110,30 @@ static void discarded_data_does_not_hide_the_next_debtor(void **state) {
     assert_int_equal(debtor.all_received_bytes, 1000);
 }
 
+static void a_delivered_message_accounts_for_its_traffic_once(void **state) {
+    (void)state;
+    int fd = given_a_connection_with_unread_data();
+    admission_client client = rpc__connection_client(fd);
+    assert_int_equal(rpc__connection_undelivered_bytes(client), sizeof unread);
+    assert_int_equal(recv(fd, unread, 2000, 0), 2000);
+    rpc__connection_delivered(client, 0);
+    uint64_t credit = sizeof unread - rpc__connection_undelivered_bytes(client);
+    assert_in_range(credit, 1, 1999);
+    assert_int_equal(rpc__connections_mark().debt_bytes, 2000 - credit);
+    assert_int_equal(recv(fd, unread, 1000, 0), 1000);
+    assert_int_equal(rpc__connections_mark().debt_bytes, sizeof unread - credit);
+    assert_int_equal(rpc__connection_undelivered_bytes(client), sizeof unread - credit);
+    rpc__connection_delivered(client, sizeof unread);
+    assert_int_equal(rpc__connection_undelivered_bytes(client), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hosts_that_use_the_same_port_are_different_clients),
         cmocka_unit_test(a_hello_names_a_connection_only_if_no_other_has_sent_it),
         cmocka_unit_test(traffic_counts_when_it_is_read_and_not_when_it_arrives),
         cmocka_unit_test(discarded_data_does_not_hide_the_next_debtor),
+        cmocka_unit_test(a_delivered_message_accounts_for_its_traffic_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

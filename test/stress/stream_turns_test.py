@@ -1,0 +1,81 @@
+#!/usr/bin/python3
+"""How long new streams keep their turn at the gate of a 128 MB node. The passing of time is the subject."""
+
+import pathlib
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
+
+import support.proto  # noqa: F401 - configures gRPC before its first import
+from support import expect, main, test
+from support.story import wait_until
+
+# isort: split
+import loads
+from schema import read_methods
+from sockets import Grpc
+
+# 200 silent streams hold the gate for 2 s with short turns, and for 16 s with long ones.
+SILENT_STREAMS = 200
+FIRST_PUT_S_MAX = 10
+
+
+class Node:
+    def __init__(self, story):
+        self.story = story
+        self.server = story.server(MEMORY_MB=128).launch().wait_until_ready()
+        self.methods = read_methods(self.server.client())
+
+    def put(self, size):
+        """A message for a Pipeline."""
+        method = self.methods["/etcdserverpb.KV/Put"]
+        return loads.encode(method.request(key=b"a", value=bytes(size)), method, "pipeline")
+
+    def connect(self, messages):
+        """The connection's next send() opens a Pipeline with these messages."""
+        connection = Grpc(self.server.address, self.methods[loads.PIPELINE], [messages], (), is_reading=True)
+        self.story.at_end(connection.close)
+        connection.send()
+        wait_until(connection.receive, 20, "the server's settings")
+        connection.may_open = 1
+        return connection
+
+
+def have_responses(connections):
+    while sum(connection.send() + connection.receive() for connection in connections):
+        pass
+    return all(connection.received_bytes for connection in connections)
+
+
+@test
+def new_pipelines_whose_large_messages_arrive_slowly_are_not_refused(story):
+    node = Node(story)
+    message = node.put(1 << 20)
+    connections = [node.connect([message]) for _ in range(96)]
+    for connection in connections:
+        connection.send()  # only the first window
+    time.sleep(0.6)  # the round trip
+    wait_until(lambda: have_responses(connections), 60, "the responses")
+    refused = node.server.metric('phalanx_admission_refused_total{class="stream_messages"}')
+    expect(refused == 0, refused, "puts were refused")
+
+
+@test
+def a_late_message_does_not_lengthen_the_turns_of_silent_streams(story):
+    node = Node(story)
+    late, newcomer = node.connect([node.put(100 * loads.KIB)]), node.connect([node.put(1)])
+    silent = [node.connect([]) for _ in range(SILENT_STREAMS)]
+    late.send()  # only the first window
+    time.sleep(1)  # its turn ends
+    for connection in silent:
+        connection.send()
+    wait_until(lambda: have_responses([late]), 60, "the response to the late message")
+    began = time.monotonic()
+    wait_until(lambda: have_responses([newcomer]), 60, "the response to a new client")
+    waited_s = time.monotonic() - began
+    expect(waited_s < FIRST_PUT_S_MAX, f"a new client waited {waited_s:.1f} s")
+
+
+if __name__ == "__main__":
+    main()
