@@ -102,9 +102,13 @@ def upgrade(hosts):
     expect_serving(hosts, "blue", then="green")
 
 
-def roll_back(hosts):
-    change_version(hosts, "previous", printed("Upgrade", 1))
+def roll_back(hosts, before=""):
+    change_version(hosts, "previous", before + printed("Upgrade", 1))
     expect_serving(hosts, "green", then="blue")
+
+
+def roll_back_stopped_nodes(hosts):
+    roll_back(hosts, before=AS_ADMIN + 'phalanx ok-to-stop "$NODE_ID" -wait 2m; systemctl stop phalanx; ')
 
 
 def recover(hosts):
@@ -163,7 +167,7 @@ def follow(story, hosts, *steps):
 def a_new_cluster_is_secure_and_restores_from_its_bucket(story):
     hosts = hosts_with_packages(story)
     install(hosts, "current", start_bucket(story, hosts[0]))
-    follow(story, hosts, renew_certificate, restore_backup, roll_back)
+    follow(story, hosts, renew_certificate, restore_backup, roll_back_stopped_nodes)
 
 
 @test
