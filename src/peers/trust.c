@@ -123,6 +123,15 @@ void peers__take_members(struct peers_link *link, struct bytes bytes) {
     peers__voucher_keep(kept, &voucher);
     if (knows_members)
         vouchers_changed(peers);
+    else if (peers->leader == link->handshake.peer)
+        peers__adopt_vouchers(link); /* a snapshot may arrive before the leader's next message */
+}
+
+static bool has_signer(const struct vouchers *vouchers, raft_id id) {
+    for (size_t i = 0; i < vouchers->count; i++)
+        if (vouchers->list[i].from == id)
+            return true;
+    return false;
 }
 
 /* The start of the log names the founders, who may all be gone. So a new node takes the vouchers of
@@ -132,8 +141,11 @@ void peers__adopt_vouchers(const struct peers_link *link) {
     struct vouchers *kept = &peers->vouchers;
     const struct vouchers *offered = &link->offered;
     size_t size = offered->count * sizeof offered->list[0];
-    bool may_lead = peers->leader == 0 || peers->leader == link->handshake.peer;
-    if (peers->newest->count > 0 || !may_lead ||
+    raft_id sender = link->handshake.peer;
+    bool may_lead = peers->leader == 0 || peers->leader == sender;
+    /* On a second connection, a heartbeat can overtake the vouchers. The sender's own is last. */
+    bool is_incomplete = has_signer(kept, sender) && !has_signer(offered, sender);
+    if (peers->newest->count > 0 || !may_lead || is_incomplete ||
         (kept->count == offered->count && memcmp(kept->list, offered->list, size) == 0))
         return;
     memcpy(kept->list, offered->list, size);

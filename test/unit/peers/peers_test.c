@@ -589,21 +589,39 @@ static void a_new_member_shows_what_a_former_one_has_signed(void **state) {
     close_stores(&n);
 }
 
+static struct peer_link *opens_link(struct other *other, struct node *n,
+                                    const struct kv_identity *identity) {
+    size_t before = n->connected_count;
+    struct peer_link *link = connects_as(other, n, identity);
+    says(other, link, 3, "other:1", true);
+    RUN_UNTIL(n, n->connected_count > before);
+    return link;
+}
+
+static void sends_heartbeat(const struct other *other, const struct peer_link *link) {
+    struct raft_message message = {.kind = RAFT_HEARTBEAT,
+                                   .from = other->identity->id,
+                                   .to = SELF,
+                                   .term = 1};
+    size_t before = other->node->message_count;
+    assert_int_equal(rpc_link_send_message(link->link, &message, NULL, 0), STATUS_OK);
+    RUN_UNTIL(other->node, other->node->message_count > before);
+}
+
+/* The link's first voucher, in which `signer` names itself. */
+static void offers_voucher(const struct other *other, const struct peer_link *link,
+                           const struct kv_identity *signer, raft_index index) {
+    struct node *n = other->node;
+    send_voucher(link, signer, index, signer->id);
+    RUN_UNTIL(n, peers__link_open(n->peers, other->identity->id)->offered.count == 1);
+}
+
 /* It vouches for itself, and then sends a Raft message. */
 static void claims_to_lead(struct other *other, struct node *n, const struct kv_identity *identity,
                            raft_index index) {
-    struct raft_message message = {.kind = RAFT_HEARTBEAT,
-                                   .from = identity->id,
-                                   .to = SELF,
-                                   .term = 1};
-    struct peer_link *link = connects_as(other, n, identity);
-    says(other, link, 3, "other:1", true);
-    RUN_UNTIL(n, peers_is_open(n->peers, identity->id));
-    send_voucher(link, identity, index, identity->id);
-    RUN_UNTIL(n, peers__link_open(n->peers, identity->id)->offered.count == 1);
-    size_t before = n->message_count;
-    assert_int_equal(rpc_link_send_message(link->link, &message, NULL, 0), STATUS_OK);
-    RUN_UNTIL(n, n->message_count > before);
+    struct peer_link *link = opens_link(other, n, identity);
+    offers_voucher(other, link, identity, index);
+    sends_heartbeat(other, link);
 }
 
 static void a_new_node_keeps_only_the_vouchers_of_its_leader(void **state) {
@@ -635,6 +653,44 @@ static void a_new_node_keeps_only_the_vouchers_of_its_leader(void **state) {
     assert_true(peers_trusts(n.peers, OTHER));
     assert_false(peers_trusts(n.peers, early.id));
     close_stores(&n);
+}
+
+/* The snapshot of a restored cluster names an identity that its leader no longer has. */
+static const struct raft_configuration restored = {.index = 4, .count = 1, .members = {{.id = 77}}};
+
+static void a_heartbeat_that_overtakes_vouchers_does_not_erase_the_leaders(void **state) {
+    struct node n;
+    struct kv_identity former = {0};
+    struct other first, second;
+    assert_int_equal(node_key_make(&former.secret, &former.id), STATUS_OK);
+    start(&n, *state);
+    claims_to_lead(&first, &n, &someone, 5);
+    peers_set_leader(n.peers, OTHER);
+    struct peer_link *link = opens_link(&second, &n, &someone);
+    sends_heartbeat(&second, link);
+    offers_voucher(&second, link, &former, 3);
+    sends_heartbeat(&second, link);
+    peers_set_configuration(n.peers, &restored);
+    bool is_trusted = peers_trusts(n.peers, OTHER);
+    leaves(&first);
+    leaves(&second);
+    stop(&n);
+    assert_true(is_trusted);
+}
+
+static void a_new_node_takes_a_voucher_that_follows_its_leaders_last_message(void **state) {
+    struct node n;
+    struct other leader;
+    start(&n, *state);
+    struct peer_link *link = opens_link(&leader, &n, &someone);
+    sends_heartbeat(&leader, link);
+    peers_set_leader(n.peers, OTHER);
+    offers_voucher(&leader, link, &someone, 5);
+    peers_set_configuration(n.peers, &restored);
+    bool is_trusted = peers_trusts(n.peers, OTHER);
+    leaves(&leader);
+    stop(&n);
+    assert_true(is_trusted);
 }
 
 static void an_evicted_voucher_is_not_taken_again(void **state) {
@@ -1031,6 +1087,8 @@ int main(void) {
         MESH_TEST(a_stranger_is_no_member_for_having_a_key),
         MESH_TEST(a_new_member_shows_what_a_former_one_has_signed),
         MESH_TEST(a_new_node_keeps_only_the_vouchers_of_its_leader),
+        MESH_TEST(a_heartbeat_that_overtakes_vouchers_does_not_erase_the_leaders),
+        MESH_TEST(a_new_node_takes_a_voucher_that_follows_its_leaders_last_message),
         cmocka_unit_test(an_evicted_voucher_is_not_taken_again),
         MESH_TEST(there_is_always_room_for_a_new_node),
         MESH_TEST(a_node_of_another_cluster_leaves_no_trace),
