@@ -123,7 +123,7 @@ void peers__take_members(struct peers_link *link, struct bytes bytes) {
     peers__voucher_keep(kept, &voucher);
     if (knows_members)
         vouchers_changed(peers);
-    else if (peers->leader == link->handshake.peer)
+    else if (voucher.from == peers->leader && voucher.from == link->handshake.peer)
         peers__adopt_vouchers(link); /* a snapshot may arrive before the leader's next message */
 }
 
