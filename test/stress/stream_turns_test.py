@@ -16,8 +16,8 @@ import loads
 from schema import read_methods
 from sockets import Grpc
 
-# 200 silent streams hold the gate for 2 s with short turns, and for 16 s with long ones.
-SILENT_STREAMS = 200
+# 200 silent or stalled streams hold the gate for 2 s with short turns, and for 16 s with long ones.
+STREAMS = 200
 FIRST_PUT_S_MAX = 10
 
 
@@ -48,6 +48,13 @@ def have_responses(connections):
     return all(connection.received_bytes for connection in connections)
 
 
+def expect_served_soon(newcomer):
+    began = time.monotonic()
+    wait_until(lambda: have_responses([newcomer]), 60, "the response to a new client")
+    waited_s = time.monotonic() - began
+    expect(waited_s < FIRST_PUT_S_MAX, f"a new client waited {waited_s:.1f} s")
+
+
 @test
 def new_pipelines_whose_large_messages_arrive_slowly_are_not_refused(story):
     node = Node(story)
@@ -65,16 +72,24 @@ def new_pipelines_whose_large_messages_arrive_slowly_are_not_refused(story):
 def a_late_message_does_not_lengthen_the_turns_of_silent_streams(story):
     node = Node(story)
     late, newcomer = node.connect([node.put(100 * loads.KIB)]), node.connect([node.put(1)])
-    silent = [node.connect([]) for _ in range(SILENT_STREAMS)]
+    silent = [node.connect([]) for _ in range(STREAMS)]
     late.send()  # only the first window
     time.sleep(1)  # its turn ends
     for connection in silent:
         connection.send()
     wait_until(lambda: have_responses([late]), 60, "the response to the late message")
-    began = time.monotonic()
-    wait_until(lambda: have_responses([newcomer]), 60, "the response to a new client")
-    waited_s = time.monotonic() - began
-    expect(waited_s < FIRST_PUT_S_MAX, f"a new client waited {waited_s:.1f} s")
+    expect_served_soon(newcomer)
+
+
+@test
+def stalled_senders_do_not_each_get_a_long_turn(story):
+    node = Node(story)
+    message = node.put(1 << 20)
+    newcomer = node.connect([node.put(1)])
+    for connection in [node.connect([message]) for _ in range(STREAMS)]:
+        connection.send()  # only the first window
+    time.sleep(0.5)  # they reach the gate
+    expect_served_soon(newcomer)
 
 
 if __name__ == "__main__":

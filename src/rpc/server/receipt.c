@@ -160,13 +160,17 @@ void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
 /* ---- Slow senders ---------------------------------------------------------------------------- */
 
 /* Many new streams never send anything, so their turn is short. One that has begun a bulk message
- * keeps its turn, or the gate would ask for more messages than can wait in memory. */
+ * keeps its turn, or the gate would ask for more messages than can wait in memory. A stalled sender
+ * looks like a distant one, so the first that wastes such a turn ends them for all who wait. */
 static void age_stream(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     const struct admission_ticket *ticket = &receipt->ticket;
-    bool is_bulk = ticket->lane == ADMISSION_LANE_BULK ||
-                   rpc__connection_undelivered_bytes(ticket->entry.client) >= BEGUN_BYTES_MIN;
-    if (++receipt->ticks >= (is_bulk ? LATE_BULK_TICKS : LATE_TICKS))
-        rpc__receipt_leave(queue, receipt);
+    bool is_bulk = ticket->lane == ADMISSION_LANE_BULK;
+    bool has_begun = !is_bulk && !queue->receipts.has_wasted_turn &&
+                     rpc__connection_undelivered_bytes(ticket->entry.client) >= BEGUN_BYTES_MIN;
+    if (++receipt->ticks < (is_bulk || has_begun ? LATE_BULK_TICKS : LATE_TICKS))
+        return;
+    queue->receipts.has_wasted_turn |= has_begun;
+    rpc__receipt_leave(queue, receipt);
 }
 
 static void age_call(struct rpc__queue *queue, struct rpc__receipt *receipt) {
@@ -181,6 +185,7 @@ static void on_tick(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, receipts.tick);
     bool has_waiting = admission_gate_has_waiting(&queue->receipts.gate);
     bool has_streams = false;
+    queue->receipts.has_wasted_turn &= has_waiting;
     struct rpc__receipt *next = LIST_FIRST(&queue->receipts.timed);
     while (next != NULL) {
         struct rpc__receipt *receipt = next;
