@@ -144,6 +144,10 @@ class Grpc(Connection):
                 break
         return super().send()
 
+    def has_larger_window(self):
+        """Whether the server has asked a stream for more than its initial window."""
+        return any(self._windows[stream] > 0 for stream in self._bodies)
+
     def _take(self, kind, flags, stream, payload):
         if kind == SETTINGS and not flags & ACK:
             self._settings.update(struct.iter_unpack(">HI", payload))

@@ -20,6 +20,9 @@ from sockets import Grpc
 STREAMS = 200
 FIRST_PUT_S_MAX = 10
 
+ROUND_TRIP_S = 0.6
+WAITING_MESSAGES_MAX = 25
+
 
 class Node:
     def __init__(self, story):
@@ -56,16 +59,23 @@ def expect_served_soon(newcomer):
 
 
 @test
-def new_pipelines_whose_large_messages_arrive_slowly_are_not_refused(story):
+def streams_whose_large_messages_arrive_slowly_keep_their_turns(story):
+    """Otherwise their messages arrive together after a round trip, and are refused. A busy machine only adds time."""
     node = Node(story)
     message = node.put(1 << 20)
     connections = [node.connect([message]) for _ in range(96)]
+
+    def has_asked_for_too_many():
+        for connection in connections:
+            connection.receive()
+        return sum(connection.has_larger_window() for connection in connections) > WAITING_MESSAGES_MAX
+
+    began = time.monotonic()
     for connection in connections:
         connection.send()  # only the first window
-    time.sleep(0.6)  # the round trip
-    wait_until(lambda: have_responses(connections), 60, "the responses")
-    refused = node.server.metric('phalanx_admission_refused_total{class="stream_messages"}')
-    expect(refused == 0, refused, "puts were refused")
+    wait_until(has_asked_for_too_many, 60, "that the turns end")
+    took_s = time.monotonic() - began
+    expect(took_s > ROUND_TRIP_S, f"after {took_s:.2f} s, the gate had asked for more messages than can wait")
 
 
 @test
