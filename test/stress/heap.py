@@ -27,6 +27,15 @@ def _symbol(table, name):
     return int(found[1], 16), int(found[2], 16)
 
 
+def _read(path):
+    """A short file of /proc. The test polls these, and open() would take more CPU time than the load."""
+    file = os.open(path, os.O_RDONLY)
+    try:
+        return os.read(file, 4096).decode()
+    finally:
+        os.close(file)
+
+
 class ProbedServer:
     """All results are in MiB, and leave out the heap that the empty server had."""
 
@@ -83,13 +92,14 @@ class ProbedServer:
         return sum(float(value) for name, value in used if name != but and only in (None, name)) / MIB
 
     def cpu_s(self):
-        fields = pathlib.Path(f"/proc/{self.server.process.pid}/stat").read_text().rpartition(")")[2].split()
+        fields = _read(f"/proc/{self.server.process.pid}/stat").rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     def is_working(self, threads=""):
         """Whether a thread whose name begins so runs, or waits for a CPU or the disk."""
+        tasks = f"/proc/{self.server.process.pid}/task"
+        working = re.compile(rf"\d+ \({threads}.*\) [RD] ")
         try:
-            return any(re.match(rf"\d+ \({threads}.*\) [RD] ", stat.read_text())
-                       for stat in pathlib.Path(f"/proc/{self.server.process.pid}/task").glob("*/stat"))
+            return any(working.match(_read(f"{tasks}/{task}/stat")) for task in os.listdir(tasks))
         except OSError:
-            return True  # a thread has just ended
+            return self.server.is_running()  # a thread has just ended, or the server

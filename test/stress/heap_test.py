@@ -79,7 +79,7 @@ def exchange(node, connections):
         connections = [connection for connection in connections if connection.open_calls]
         if not connections:
             return
-        if not node.is_working("grpc"):
+        if any(connection.may_open < WAVE_CALLS for connection in connections) and not node.is_working("grpc"):
             for connection in connections:
                 connection.may_open = WAVE_CALLS
         has_sent = sum(connection.send() for connection in connections)
