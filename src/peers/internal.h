@@ -230,6 +230,8 @@ void peers__adopt_vouchers(const struct peers_link *link);
     (8 + 8 + NODE_KEY_BYTES + NODE_SIGNATURE_BYTES + 1 + MEMBERS_MAX * sizeof(raft_id))
 void peers__voucher_put(struct wire_writer *w, const struct voucher *voucher);
 bool peers__voucher_get(struct wire_reader *r, struct voucher *ret_voucher);
+/* NULL: the list has no voucher of this signer. */
+const struct voucher *peers__voucher_find(const struct vouchers *kept, raft_id signer);
 /* Than the voucher that it would replace: that of the same node, or the oldest of a full list. Two
  * nodes would otherwise relay evicted vouchers to each other forever. */
 bool peers__voucher_is_newer(const struct vouchers *kept, const struct voucher *voucher);

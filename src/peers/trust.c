@@ -127,13 +127,6 @@ void peers__take_members(struct peers_link *link, struct bytes bytes) {
         peers__adopt_vouchers(link); /* a snapshot may arrive before the leader's next message */
 }
 
-static bool has_signer(const struct vouchers *vouchers, raft_id id) {
-    for (size_t i = 0; i < vouchers->count; i++)
-        if (vouchers->list[i].from == id)
-            return true;
-    return false;
-}
-
 /* The start of the log names the founders, who may all be gone. So a new node takes the vouchers of
  * its leader, which sends it the log. They replace those of any earlier sender. */
 void peers__adopt_vouchers(const struct peers_link *link) {
@@ -144,7 +137,7 @@ void peers__adopt_vouchers(const struct peers_link *link) {
     raft_id sender = link->handshake.peer;
     bool may_lead = peers->leader == 0 || peers->leader == sender;
     /* On a second connection, a heartbeat can overtake the vouchers. The sender's own is last. */
-    bool is_incomplete = has_signer(kept, sender) && !has_signer(offered, sender);
+    bool is_incomplete = peers__voucher_find(kept, sender) && !peers__voucher_find(offered, sender);
     if (peers->newest->count > 0 || !may_lead || is_incomplete ||
         (kept->count == offered->count && memcmp(kept->list, offered->list, size) == 0))
         return;

@@ -56,10 +56,17 @@ bool peers__voucher_get(struct wire_reader *r, struct voucher *ret_voucher) {
 
 /* ---- Kept ------------------------------------------------------------------------------------ */
 
-bool peers__voucher_is_newer(const struct vouchers *kept, const struct voucher *voucher) {
+const struct voucher *peers__voucher_find(const struct vouchers *kept, raft_id signer) {
     for (size_t i = 0; i < kept->count; i++)
-        if (kept->list[i].from == voucher->from)
-            return voucher->index > kept->list[i].index;
+        if (kept->list[i].from == signer)
+            return &kept->list[i];
+    return NULL;
+}
+
+bool peers__voucher_is_newer(const struct vouchers *kept, const struct voucher *voucher) {
+    const struct voucher *previous = peers__voucher_find(kept, voucher->from);
+    if (previous)
+        return voucher->index > previous->index;
     return kept->count < MEMBERS_MAX || voucher->index > kept->list[0].index;
 }
 
@@ -70,12 +77,10 @@ static void drop(struct vouchers *kept, size_t at) {
 
 /* Sorted, since who takes them in believes one because of those before it. */
 void peers__voucher_keep(struct vouchers *kept, const struct voucher *voucher) {
-    size_t at = 0;
-    while (at < kept->count && kept->list[at].from != voucher->from)
-        at++;
-    if (at < kept->count || kept->count == MEMBERS_MAX)
-        drop(kept, at < kept->count ? at : 0);
-    at = kept->count;
+    const struct voucher *previous = peers__voucher_find(kept, voucher->from);
+    if (previous || kept->count == MEMBERS_MAX)
+        drop(kept, previous ? (size_t)(previous - kept->list) : 0);
+    size_t at = kept->count;
     while (at > 0 && kept->list[at - 1].index > voucher->index)
         at--;
     memmove(&kept->list[at + 1], &kept->list[at], (kept->count - at) * sizeof kept->list[0]);
