@@ -127,21 +127,8 @@ size_t admission_limit(const struct admission *admission, enum admission_class c
     return limit_with(admission, class, free_bytes);
 }
 
-/* What the other classes leave of the reserves and the pool. A large response that a stream has
- * queued is in two classes, so that of responses counts only up to its maximum. */
-static size_t left_for_windows(const struct admission *admission) {
-    size_t bytes =
-        admission_parts(admission->memory_bytes, ADMISSION_RESERVED_PARTS + ADMISSION_POOL_PARTS) +
-        admission_used(admission, ADMISSION_WINDOWS) +
-        admission__excess(admission_used(admission, ADMISSION_RESPONSES),
-                          admission_maximum(admission, ADMISSION_RESPONSES));
-    return admission__excess(bytes, admission_used_total(admission));
-}
-
 /* Waiting lists hold memory of the calls class, so the limit for lists must ignore that class. */
 size_t admission__limit_now(const struct admission *admission, enum admission_class class) {
-    if (class == ADMISSION_WINDOWS)
-        return limit_with(admission, class, left_for_windows(admission));
     size_t free_bytes = admission->pool_bytes;
     for (enum admission_class i = 0; i < (enum admission_class)ADMISSION_CLASSES; i++)
         if (i != class && !(class == ADMISSION_LISTS && i == ADMISSION_CALLS))

@@ -67,9 +67,9 @@ enum admission_rule {
     /* The gateway's copies of responses and their JSON, divided in the same way. */ \
     X(HTTP_PAGES,     "http_pages",     1, 12, SIZE_MAX,            HALF_EACH) \
     X(HTTP_LISTS,     "http_lists",     0, 12, SIZE_MAX,            HALF_EACH) \
-    /* What gRPC has buffered of requests that wait at a gate, as predicted. It takes only what */ \
-    /* the others do not use, and is no borrower: the requests ahead need the pool to finish. */ \
-    X(WINDOWS,        "waiting_requests", 0, 48, SIZE_MAX,          IN_TURN)
+    /* What gRPC has buffered of requests that wait at a gate, as predicted. The maximum holds */ \
+    /* only while memory is low. It is no borrower: the requests ahead need the pool to finish. */ \
+    X(WINDOWS,        "waiting_requests", 0, 12, SIZE_MAX,          IN_TURN)
 // clang-format on
 
 #define ADMISSION_PAGE_BYTES_MAX (8 * MIB)

@@ -17,7 +17,8 @@ MIB = 1 << 20
 
 class _Shared(ctypes.Structure):
     _fields_ = [(name, ctypes.c_int64) for name in (
-        "new_offset", "new_size", "total_offset", "heap_bytes", "ledger_bytes", "peak_bytes", "uncharged_bytes")]
+        "new_offset", "new_size", "total_offset", "heap_bytes", "ledger_bytes", "peak_bytes", "uncharged_bytes",
+        "sync_delay_ms", "delayed_threads")]
 
 
 def _symbol(table, name):
@@ -67,6 +68,9 @@ class ProbedServer:
         """While a client is connected."""
         return 0 < self.charged() * MIB == self._shared.ledger_bytes
 
+    def delay_syncs(self, milliseconds):
+        self._shared.sync_delay_ms = milliseconds
+
     def reset(self):
         self._shared.peak_bytes = self._shared.uncharged_bytes = 0
 
@@ -97,6 +101,8 @@ class ProbedServer:
 
     def is_working(self, threads=""):
         """Whether a thread whose name begins so runs, or waits for a CPU or the disk."""
+        if not threads and self._shared.delayed_threads:
+            return self.server.is_running()
         tasks = f"/proc/{self.server.process.pid}/task"
         working = re.compile(rf"\d+ \({threads}.*\) [RD] ")
         try:

@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 void *libc_malloc(size_t size) __asm__("__libc_malloc");
@@ -25,6 +26,8 @@ struct shared {
     _Atomic int64_t heap_bytes, ledger_bytes;
     /* The highest heap, and the highest heap minus ledger. The test resets them. */
     _Atomic int64_t peak_bytes, uncharged_bytes;
+    /* The test sets the delay to emulate a slow disk. The probe counts the delayed threads. */
+    _Atomic int64_t sync_delay_ms, delayed_threads;
 };
 
 static struct shared early; /* libraries allocate before start() runs */
@@ -113,4 +116,13 @@ void free(void *ptr) {
         ledger = NULL;
     shared->heap_bytes -= (int64_t)malloc_usable_size(ptr);
     libc_free(ptr);
+}
+
+int fdatasync(int fildes) {
+    if (shared->sync_delay_ms > 0) {
+        shared->delayed_threads++;
+        usleep((useconds_t)shared->sync_delay_ms * 1000);
+        shared->delayed_threads--;
+    }
+    return (int)syscall(SYS_fdatasync, fildes);
 }

@@ -48,6 +48,10 @@ SHORT_FORM = "|".join((
     r"KV/Txn http compare repeated to (100|1400) ",
 ))
 
+# These writes also run on a slow disk, where most of their requests have to wait.
+QUEUED_WRITES = r"/(Put|Delete\w*|Txn) \w+ (success.request_(put|delete_range).)?(key|value) of .*unread$"
+SYNC_DELAY_MS = 100
+
 CONNECTIONS = 4
 # Calls that gRPC has read and not yet handed over are left to the memory guard, which hostile_test.py floods.
 # So each connection opens this many, and then waits until the server has accepted them.
@@ -98,7 +102,9 @@ def run(node, method, transport, load):
     node.reset()
     before = node.ledger()
     connections = connect(node.server.address, method, transport, load)
+    node.delay_syncs(load.sync_delay_ms)
     exchange(node, connections)
+    node.delay_syncs(0)
     for connection in connections:
         connection.close()
     # Its threads also pause between slow writes, whose memory would then count for the next load.
@@ -106,6 +112,14 @@ def run(node, method, transport, load):
                120, "that the node is idle")
     expect(node.server.is_running(), "the node has ended")
     return node.uncharged() > UNCHARGED_MIB_MAX or node.peak() > MEMORY_MB
+
+
+def named_loads(method, transport, count, total_bytes):
+    for load in loads.loads(method, transport, count, total_bytes):
+        name = f"{method.path} {transport} {load.name}"
+        yield name, load
+        if re.search(QUEUED_WRITES, name):
+            yield f"{name}, slow disk", dataclasses.replace(load, sync_delay_ms=SYNC_DELAY_MS)
 
 
 def choose(methods):
@@ -117,8 +131,7 @@ def choose(methods):
             continue
         sizes = [(CALLS, BYTES, "")] if IS_FULL else [(16, loads.LARGE, EVERY_METHOD), (CALLS, BYTES, SHORT_FORM)]
         for count, total_bytes, pattern in sizes:
-            for load in loads.loads(method, transport, count, total_bytes):
-                name = f"{method.path} {transport} {load.name}"
+            for name, load in named_loads(method, transport, count, total_bytes):
                 if re.search(pattern, name) and re.search(ONLY, name):
                     yield name, method, transport, load
 

@@ -192,6 +192,7 @@ class Load:
     streams: int = 0
     is_reading: bool = True
     metadata: tuple = ()
+    sync_delay_ms: int = 0
 
     def calls(self):
         messages = self.make_messages()

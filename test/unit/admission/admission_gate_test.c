@@ -175,14 +175,23 @@ static void large_messages_wait_only_in_memory_that_is_free(void **state) {
     given_many_large_messages(OTHER_WRITER);
     given_a_bulk_writer();
     admission_note_resident(admission, ADMISSION_PARTS * MIB);
-    size_t free_bytes =
-        (ADMISSION_RESERVED_PARTS + ADMISSION_POOL_PARTS) * MIB - admission_used_total(admission);
+    size_t free_bytes = ADMISSION_POOL_PARTS * MIB;
     assert_int_equal(count_waiting(OTHER_WRITER, free_bytes), 16); /* each client gets these */
     assert_int_equal(count_waiting(OTHER_WRITER, free_bytes - 3 * MIB), 32);
     assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), 3 * MIB);
     assert_int_equal(count_waiting(OTHER_WRITER, 0), 100);
     assert_true(admission_has_room(admission, ADMISSION_LISTS,
                                    admission_maximum(admission, ADMISSION_LISTS)));
+}
+
+static void waiting_messages_get_an_eighth_of_the_memory_while_it_is_low(void **state) {
+    (void)state;
+    given_many_large_messages(OTHER_WRITER);
+    given_a_bulk_writer();
+    admission_note_resident(admission, ADMISSION_PARTS * MIB);
+    assert_int_equal(count_waiting(OTHER_WRITER, 0), 100);
+    assert_int_equal(count_waiting(OTHER_WRITER, 0), 92);
+    assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), ADMISSION_PARTS * MIB / 8);
 }
 
 static void a_prediction_alone_gets_no_call_refused(void **state) {
@@ -213,6 +222,7 @@ int main(void) {
         TEST(random_traffic_drains),
         TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),
         TEST(large_messages_wait_only_in_memory_that_is_free),
+        TEST(waiting_messages_get_an_eighth_of_the_memory_while_it_is_low),
         TEST(a_prediction_alone_gets_no_call_refused),
         TEST(a_rare_large_message_gets_no_call_refused),
     };
