@@ -51,9 +51,13 @@ def have_responses(connections):
     return all(connection.received_bytes for connection in connections)
 
 
-def expect_served_soon(newcomer):
+def expect_served_soon(newcomer, meanwhile=lambda: None):
+    def is_served():
+        meanwhile()
+        return have_responses([newcomer])
+
     began = time.monotonic()
-    wait_until(lambda: have_responses([newcomer]), 60, "the response to a new client")
+    wait_until(is_served, 60, "the response to a new client")
     waited_s = time.monotonic() - began
     expect(waited_s < FIRST_PUT_S_MAX, f"a new client waited {waited_s:.1f} s")
 
@@ -100,6 +104,28 @@ def stalled_senders_do_not_each_get_a_long_turn(story):
         connection.send()  # only the first window
     time.sleep(0.5)  # they reach the gate
     expect_served_soon(newcomer)
+
+
+@test
+def distant_senders_do_not_each_get_a_long_turn(story):
+    node = Node(story)
+    message = node.put(100 * loads.KIB)
+    newcomer = node.connect([node.put(1)])
+    distant = [node.connect([message]) for _ in range(STREAMS)]
+    due_at = {}
+
+    def send_after_a_round_trip():
+        for connection in distant:
+            connection.receive()
+            now = time.monotonic()
+            if connection.has_larger_window() and due_at.setdefault(connection, now + ROUND_TRIP_S / 2) <= now:
+                connection.send()
+        return any(connection.received_bytes for connection in distant)
+
+    for connection in distant:
+        connection.send()  # only the first window
+    wait_until(send_after_a_round_trip, 60, "the first response")
+    expect_served_soon(newcomer, meanwhile=send_after_a_round_trip)
 
 
 if __name__ == "__main__":

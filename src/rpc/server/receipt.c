@@ -15,7 +15,8 @@
 
 #define TICK_MS 50
 #define LATE_TICKS 2
-#define LATE_BULK_TICKS 15 /* for a message that may be large */
+#define LATE_BULK_TICKS 15     /* for a message that may be large */
+#define LONG_TURN_TICKS_MAX 40 /* of all new streams together, until nobody waits */
 #define REFUSAL_TICKS (ADMISSION_STALL_MS / TICK_MS)
 
 /* More than a TLS handshake and headers take, and less than a bulk message may send unasked. */
@@ -160,17 +161,22 @@ void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
 /* ---- Slow senders ---------------------------------------------------------------------------- */
 
 /* Many new streams never send anything, so their turn is short. One that has begun a bulk message
- * keeps its turn, or the gate would ask for more messages than can wait in memory. A stalled sender
- * looks like a distant one, so the first that wastes such a turn ends them for all who wait. */
-static void age_stream(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+ * keeps its turn, or the gate would ask for more messages than can wait in memory. These long turns
+ * delay other new clients, so their total time is limited, and one that expires uses it up.
+ * Returns whether the stream is in a long turn. */
+static bool age_stream(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     const struct admission_ticket *ticket = &receipt->ticket;
     bool is_bulk = ticket->lane == ADMISSION_LANE_BULK;
-    bool has_begun = !is_bulk && !queue->receipts.has_wasted_turn &&
-                     rpc__connection_undelivered_bytes(ticket->entry.client) >= BEGUN_BYTES_MIN;
-    if (++receipt->ticks < (is_bulk || has_begun ? LATE_BULK_TICKS : LATE_TICKS))
-        return;
-    queue->receipts.has_wasted_turn |= has_begun;
+    if (++receipt->ticks < (is_bulk ? LATE_BULK_TICKS : LATE_TICKS))
+        return false;
+    if (!is_bulk && queue->receipts.long_turn_ticks < LONG_TURN_TICKS_MAX &&
+        rpc__connection_undelivered_bytes(ticket->entry.client) >= BEGUN_BYTES_MIN) {
+        if (receipt->ticks < LATE_BULK_TICKS)
+            return true;
+        queue->receipts.long_turn_ticks = LONG_TURN_TICKS_MAX;
+    }
     rpc__receipt_leave(queue, receipt);
+    return false;
 }
 
 static void age_call(struct rpc__queue *queue, struct rpc__receipt *receipt) {
@@ -185,17 +191,19 @@ static void on_tick(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, receipts.tick);
     bool has_waiting = admission_gate_has_waiting(&queue->receipts.gate);
     bool has_streams = false;
-    queue->receipts.has_wasted_turn &= has_waiting;
+    bool has_long_turn = false;
     struct rpc__receipt *next = LIST_FIRST(&queue->receipts.timed);
     while (next != NULL) {
         struct rpc__receipt *receipt = next;
         next = LIST_NEXT(receipt, link);
         has_streams = has_streams || receipt->on_stalled == NULL;
         if (receipt->on_stalled == NULL)
-            age_stream(queue, receipt);
+            has_long_turn |= age_stream(queue, receipt);
         else if (has_waiting)
             age_call(queue, receipt);
     }
+    queue->receipts.long_turn_ticks =
+        has_waiting ? queue->receipts.long_turn_ticks + has_long_turn : 0;
     if (has_waiting || has_streams)
         start_ticking(queue);
     admit_later(queue);

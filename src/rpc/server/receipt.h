@@ -33,8 +33,8 @@ struct rpc__receipts {
     LIST_HEAD(, rpc__receipt) timed;
     struct rpc__timer tick;
     struct rpc__job admit;
-    bool is_admitting;    /* `admit` is due or running */
-    bool has_wasted_turn; /* a new stream's long turn has expired; false once nobody waits */
+    bool is_admitting;        /* `admit` is due or running */
+    unsigned long_turn_ticks; /* used by the long turns of new streams; 0 once nobody waits */
     struct admission_gate gate;
 };
 
