@@ -115,6 +115,8 @@ size_t admission_maximum(const struct admission *admission, enum admission_class
 static size_t limit_with(const struct admission *admission, enum admission_class class,
                          size_t lent_bytes) {
     const struct admission__class *ledger = &admission->classes[class];
+    if (class == ADMISSION_WINDOWS)
+        lent_bytes /= ADMISSION_WINDOWS_FREE_PART;
     return least(ledger->maximum_bytes, ledger->reserve_bytes + lent_bytes);
 }
 

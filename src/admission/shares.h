@@ -69,8 +69,12 @@ enum admission_rule {
     X(HTTP_LISTS,     "http_lists",     0, 12, SIZE_MAX,            HALF_EACH) \
     /* What gRPC has buffered of requests that wait at a gate, as predicted. The maximum holds */ \
     /* only while memory is low. It is no borrower: the requests ahead need the pool to finish. */ \
-    X(WINDOWS,        "waiting_requests", 0, 12, SIZE_MAX,          IN_TURN)
+    X(WINDOWS,        "waiting_requests", 0, 17, SIZE_MAX,          IN_TURN)
 // clang-format on
+
+/* Waiting requests get only this part of the free pool. The other classes can still borrow all of
+ * it, and each burst of new calls is in memory before the server can refuse it. */
+#define ADMISSION_WINDOWS_FREE_PART 3
 
 #define ADMISSION_PAGE_BYTES_MAX (8 * MIB)
 

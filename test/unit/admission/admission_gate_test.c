@@ -8,7 +8,7 @@
 #include "admission/gate.h"
 #include "base/mix.h"
 
-#define TICKETS 256
+#define TICKETS 320
 
 /* The small class has 2 MiB, and the bulk class 5 MiB. */
 static struct admission *admission;
@@ -170,28 +170,29 @@ static void given_many_large_messages(admission_client client) {
         given_a_message(client, MIB);
 }
 
-static void large_messages_wait_only_in_memory_that_is_free(void **state) {
+static void large_messages_wait_only_in_a_third_of_the_free_memory(void **state) {
     (void)state;
     given_many_large_messages(OTHER_WRITER);
     given_a_bulk_writer();
     admission_note_resident(admission, ADMISSION_PARTS * MIB);
     size_t free_bytes = ADMISSION_POOL_PARTS * MIB;
     assert_int_equal(count_waiting(OTHER_WRITER, free_bytes), 16); /* each client gets these */
-    assert_int_equal(count_waiting(OTHER_WRITER, free_bytes - 3 * MIB), 32);
+    assert_int_equal(count_waiting(OTHER_WRITER, free_bytes - 9 * MIB), 32);
     assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), 3 * MIB);
     assert_int_equal(count_waiting(OTHER_WRITER, 0), 100);
     assert_true(admission_has_room(admission, ADMISSION_LISTS,
                                    admission_maximum(admission, ADMISSION_LISTS)));
 }
 
-static void waiting_messages_get_an_eighth_of_the_memory_while_it_is_low(void **state) {
+static void waiting_messages_have_a_maximum_while_memory_is_low(void **state) {
     (void)state;
     given_many_large_messages(OTHER_WRITER);
     given_a_bulk_writer();
     admission_note_resident(admission, ADMISSION_PARTS * MIB);
     assert_int_equal(count_waiting(OTHER_WRITER, 0), 100);
-    assert_int_equal(count_waiting(OTHER_WRITER, 0), 92);
-    assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), ADMISSION_PARTS * MIB / 8);
+    assert_int_equal(count_waiting(OTHER_WRITER, 0), 100);
+    assert_int_equal(count_waiting(OTHER_WRITER, 0), 72);
+    assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), 17 * MIB);
 }
 
 static void a_prediction_alone_gets_no_call_refused(void **state) {
@@ -221,8 +222,8 @@ int main(void) {
         TEST(a_late_sender_leaves_the_small_class),
         TEST(random_traffic_drains),
         TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),
-        TEST(large_messages_wait_only_in_memory_that_is_free),
-        TEST(waiting_messages_get_an_eighth_of_the_memory_while_it_is_low),
+        TEST(large_messages_wait_only_in_a_third_of_the_free_memory),
+        TEST(waiting_messages_have_a_maximum_while_memory_is_low),
         TEST(a_prediction_alone_gets_no_call_refused),
         TEST(a_rare_large_message_gets_no_call_refused),
     };
