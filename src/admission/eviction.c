@@ -20,8 +20,8 @@
 /* What a running read counts for, because it reserves memory only once it knows its size. */
 #define RUNNING_BYTES (4 * MIB)
 
-/* A client has a backlog if it holds this much of the lists, and they take this part of the
- * pool. */
+/* A client has a backlog if it holds this much of the lists, and they take this part of their
+ * limit, which falls as connections, streams and leases fill the pool. */
 #define BACKLOG_BYTES_MIN MIB
 #define BACKLOG_PART 4
 
@@ -160,7 +160,8 @@ void admission__relieve(struct admission *admission, enum admission_class class,
 
 static bool has_backlog(const struct admission *admission, admission_client client) {
     return admission__used_by(admission, ADMISSION_LISTS, client) > BACKLOG_BYTES_MIN &&
-           admission_used(admission, ADMISSION_LISTS) > admission->pool_bytes / BACKLOG_PART;
+           admission_used(admission, ADMISSION_LISTS) >
+               admission_limit(admission, ADMISSION_LISTS) / BACKLOG_PART;
 }
 
 bool admission_reserve_by_force(struct admission_reservation *r, size_t bytes, uint64_t now_ms) {

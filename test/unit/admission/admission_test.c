@@ -224,6 +224,18 @@ static void a_backlog_of_responses_to_writes_stops_growing_while_memory_is_low(v
     assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
 }
 
+static void a_backlog_of_responses_to_writes_is_smaller_beside_many_leases(void **state) {
+    (void)state;
+    given(ADMISSION_LISTS, ANN, 6 * MIB);
+    admission_note_resident(admission, 85 * MIB);
+    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
+    given(ADMISSION_LEASES, BOB, 32 * MIB);
+    assert_false(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
+    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, EVE, 0), MIB, NOW_MS));
+    admission_note_resident(admission, 84 * MIB);
+    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
+}
+
 static void a_client_is_receiving_only_while_it_takes_a_backlog(void **state) {
     (void)state;
     struct admission_reservation *page = given_unread(ADMISSION_PAGES, ANN, 12 * MIB);
@@ -275,6 +287,7 @@ int main(void) {
         TEST(a_response_that_a_stream_has_queued_counts_once_against_writes),
         TEST(a_write_displaces_only_a_client_that_holds_more),
         TEST(a_backlog_of_responses_to_writes_stops_growing_while_memory_is_low),
+        TEST(a_backlog_of_responses_to_writes_is_smaller_beside_many_leases),
         TEST(a_client_is_receiving_only_while_it_takes_a_backlog),
         TEST(inherited_leases_leave_room_for_their_clients),
         TEST(idle_connections_leave_room_for_streams),
