@@ -1,5 +1,6 @@
 #include "store/directory.h"
 
+#include "base/plant.h"
 #include "os/logger.h"
 #include "store/owner.h"
 #include "store/reserve.h"
@@ -296,7 +297,7 @@ enum status store__directory_sync(const char *path) {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return errno == EMFILE || errno == ENFILE || errno == ENOMEM ? STATUS_OVERLOAD : STATUS_IO;
-    int result = fsync(fd);
+    int result = PLANTED(skip_directory_sync) ? 0 : fsync(fd);
     int error = errno;
     (void)close(fd); /* only read from */
     errno = error;
