@@ -228,6 +228,13 @@ static void on_wanted(void *context, raft_id by, raft_index index) {
         replica_send_state(s->replica, by, index);
 }
 
+/* Only a quorum of the other members can admit a node that rejoins. */
+static struct log_field advise_without_quorum(void) {
+    return log_text("if_a_majority_was_rolled_back",
+                    "stop all members, run `phalanx recover DIR -data-dir DIR` on the data "
+                    "directory of each, and start them");
+}
+
 /* One member alone may be wrong. Until others confirm it, this node stays silent and keeps its
  * data. */
 static void on_rolled_back(void *context, const char *accuser, bool is_certain) {
@@ -236,13 +243,14 @@ static void on_rolled_back(void *context, const char *accuser, bool is_certain) 
                   "a member remembers a start that this data directory does not know, and no other "
                   "member has confirmed it yet: this node stays silent and keeps its data. If this "
                   "persists, see docs/troubleshooting.md",
-                  log_text("member", accuser));
+                  log_text("member", accuser), advise_without_quorum());
         server__tell(context, DEBUG_ERROR, "rolled_back",
                      "%s reports that this node runs on an older copy of its disk", accuser);
         return;
     }
     log_error("the data directory is an older copy: this node may have lost votes or entries that "
-              "it acknowledged, and can only return as a new node, with --rejoin");
+              "it acknowledged. If the other members have a quorum, start it once with --rejoin",
+              advise_without_quorum());
     server__stop(context, LIFECYCLE_REASON_ROLLED_BACK);
 }
 
@@ -253,9 +261,9 @@ static void on_copy(void *context, const char *witness, bool is_running) {
                     "copy stops. To move a node, stop the original first; to add a node, "
                     "start it with --rejoin; to rehearse, restore a snapshot as a new cluster"
                   : "this data directory is an older copy: the member has acknowledged "
-                    "entries that it lacks. Start the original instead, or start this one "
-                    "as a new node with --rejoin",
-              log_text("witness", witness));
+                    "entries that it lacks. Start the original instead. Or, if the other members "
+                    "have a quorum, start this one as a new node with --rejoin",
+              log_text("witness", witness), is_running ? LOG_END : advise_without_quorum());
     server__stop(context, LIFECYCLE_REASON_COPY);
 }
 
