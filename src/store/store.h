@@ -69,6 +69,9 @@ struct store_log;
 struct store_log_options {
     const char *name; /* NODE_ID, or NULL: the directory's name, else `default_name` */
     const char *default_name;
+    /* A log that has no cluster, no data and not this note becomes a new node if its name differs,
+     * instead of being refused. NULL: no log does. */
+    const char *promise_note;
     bool adopts_name;     /* `name` replaces the directory's name */
     bool is_sole_voter;   /* a new directory bootstraps a cluster of one: store_log_found() */
     size_t reserve_bytes; /* preallocated, for writes that must not fail on a full disk */
