@@ -47,8 +47,10 @@
 
 /* Of commands that read snapshots and data directories, and of those that build one. */
 #define OFFLINE FLAG(ACCEPT_LOSS), FLAG(WAL_DIR)
-#define BUILDING \
-    OFFLINE, FLAG(OUTPUT), FLAG(DATA_DIR), FLAG(NODE_ID), FLAG(BUMP_REVISION), FLAG(MARK_COMPACTED)
+#define TARGET \
+    FLAG(DATA_DIR), FLAG(NODE_ID), \
+        OWN(REPLACE, "once the new data is complete, move the old data to aside-N")
+#define BUILDING OFFLINE, FLAG(OUTPUT), TARGET, FLAG(BUMP_REVISION), FLAG(MARK_COMPACTED)
 
 const struct cli_command cli_commands[] = {
     {"put", "KEY VALUE", NULL, "set a key",
@@ -339,7 +341,7 @@ const struct cli_command cli_commands[] = {
      "Restores the newest point unless -revision or -time is given. The revision is bumped, so\n"
      "watchers list again. Restore one node; the others join it with empty "
      "directories.\n" BACKUP_URL,
-     1, 1, FLAGS(POINT, FLAG(DATA_DIR), FLAG(NODE_ID), FLAG(NO_BUMP)), cli_run_backup_restore},
+     1, 1, FLAGS(POINT, TARGET, FLAG(NO_BUMP)), cli_run_backup_restore},
     {"backup export", "URL", NULL, "print keys as they were at a point in a backup",
      "  phalanx backup export URL -prefix app/ -time '10m ago' | phalanx import\n"
      "Leases are omitted. Needs space for the state in TMPDIR.\n" BACKUP_URL,
