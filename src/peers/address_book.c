@@ -14,10 +14,11 @@
  *   u64  nonce of the newest start
  *   u8   length of the name, and the name
  *   u8   length of the address, and the address; empty if it is longer than 255 bytes
- *   u64  its held index (handshake.h); missing before version 2.3, which ignores it */
+ *   u64  its held index (handshake.h); missing before version 2.3, which ignores it
+ *   u64  nonce of the start that held that index; likewise missing before version 2.7 */
 #define NOTE_PREFIX "peer/"
 #define NOTE_VERSION 1
-#define NOTE_BYTES_MAX (1 + 16 + 1 + NAME_BYTES_MAX + 1 + ADDRESS_BYTES_MAX + 8)
+#define NOTE_BYTES_MAX (1 + 16 + 1 + NAME_BYTES_MAX + 1 + ADDRESS_BYTES_MAX + 16)
 
 struct peer_note {
     struct log_job job;
@@ -106,7 +107,8 @@ static size_t encode(const struct peers_peer *peer, struct handshake_pair pair, 
     wire_put_u64(&w, pair.nonce);
     wire_put_text(&w, peer->name);
     wire_put_text(&w, strlen(peer->address) <= UINT8_MAX ? peer->address : "");
-    wire_put_u64(&w, peer->noted_held_index);
+    wire_put_u64(&w, peer->noted_held.index);
+    wire_put_u64(&w, peer->noted_held.start_nonce);
     return w.len;
 }
 
@@ -130,9 +132,10 @@ static enum status load(void *context, struct bytes key, struct bytes value) {
     struct peers_peer *peer = peers__peer_meet(peers, id, name, address);
     if (!peer)
         return STATUS_CORRUPT;
-    peer->noted_held_index = r.len > 0 ? wire_get_u64(&r) : 0;
+    peer->noted_held.index = r.len > 0 ? wire_get_u64(&r) : 0;
+    peer->noted_held.start_nonce = r.len > 0 ? wire_get_u64(&r) : 0;
     enum status status = start_history_load(&peers->memory, id, pair);
-    start_history_held(&peers->memory, id, peer->noted_held_index);
+    start_history_learn_held(&peers->memory, id, peer->noted_held);
     return status;
 }
 
@@ -191,9 +194,9 @@ void peers__notes_tend(struct peers *peers) {
     for (size_t i = 0; i < peers->peer_count; i++) {
         struct peers_peer *peer = &peers->peers[i];
         const struct handshake_peer *known = start_history_find(&peers->memory, peer->id);
-        if (peer->links > 0 || !known || known->held_index <= peer->noted_held_index)
+        if (peer->links > 0 || !known || known->held.index <= peer->noted_held.index)
             continue;
-        peer->noted_held_index = known->held_index;
+        peer->noted_held = known->held;
         peers__peer_note(peers, peer->id, known->newest);
     }
 }

@@ -86,7 +86,7 @@ static void send_hello(struct peers_link *link, const struct handshake_hello *sa
         .answer = said->answer,
         .objection = (uint32_t)said->objection,
         .is_asking = said->is_asking != 0,
-        .last_index = said->last_index,
+        .last_index = peers__may_misjudge_log(link) ? UINT64_MAX : said->last_index,
         .leader_nonce = said->leader_nonce,
         .is_blank = said->cluster_id == 0,
         .refusal = refusal_of(link->handshake.state),

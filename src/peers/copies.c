@@ -5,6 +5,8 @@
 #include "os/clock.h"
 #include "os/logger.h"
 
+#include <string.h>
+
 /* A probed node is gone if it has been silent for an election timeout, or SILENT_MS_MIN: it sends a
  * digest each second. The probe gets PROBE_MS in any case, as this process may have been paused. */
 #define SILENT_MS_MIN 2000
@@ -36,13 +38,14 @@ static void follow_digest(const struct peers_link *link) {
     start_history_held(&link->peers->memory, link->peer->id, link->peer->digest.log.applied);
 }
 
-static void tell_held(struct peers *peers, raft_id id, raft_index index) {
-    uint8_t bytes[1 + 2 * sizeof(uint64_t)];
+static void tell_held(struct peers *peers, raft_id id, struct handshake_held held) {
+    uint8_t bytes[1 + 3 * sizeof(uint64_t)];
     struct wire_writer w = wire_writer_of(bytes, sizeof bytes);
     struct peers_link *link;
     wire_put_u8(&w, PEERS_HELD);
     wire_put_u64(&w, id);
-    wire_put_u64(&w, index);
+    wire_put_u64(&w, held.index);
+    wire_put_u64(&w, held.start_nonce);
     LIST_FOREACH (link, &peers->links, link)
         if (!link->is_ended && link->handshake.state == HANDSHAKE_OPEN)
             peers__link_note(link, bytes_of(bytes, w.len));
@@ -54,20 +57,21 @@ static void share_held(struct peers *peers) {
         struct peers_peer *peer = &peers->peers[i];
         const struct handshake_peer *known =
             peer->links == 0 ? start_history_find(&peers->memory, peer->id) : NULL;
-        if (!known || known->held_index <= peer->told_held_index)
+        if (!known || known->held.start_nonce == 0 || known->held.index <= peer->told_held_index)
             continue;
-        peer->told_held_index = known->held_index;
-        tell_held(peers, peer->id, known->held_index);
+        peer->told_held_index = known->held.index;
+        tell_held(peers, peer->id, known->held);
     }
 }
 
 void peers__take_held(struct peers_link *link, struct bytes bytes) {
     struct wire_reader r = wire_reader_of(bytes);
     raft_id id = wire_get_u64(&r);
-    raft_index index = wire_get_u64(&r);
+    struct handshake_held held = {.index = wire_get_u64(&r)};
+    held.start_nonce = wire_get_u64(&r);
     if (!r.has_failed && link->handshake.state == HANDSHAKE_OPEN &&
         raft_configuration_find(link->peers->newest, link->handshake.peer))
-        start_history_held(&link->peers->memory, id, index);
+        start_history_learn_held(&link->peers->memory, id, held);
 }
 
 static void report_wait(const struct peers_link *link) {
@@ -107,10 +111,20 @@ uint64_t peers_deadline_ms(const struct peers *peers) {
     return start_inquiry_deadline_ms(&peers->inquiry);
 }
 
+/* Versions before 2.7 do not know which start a held index is about. Once this node's log can have
+ * grown, it shows them a last index to which they cannot object. If one of them objects to an
+ * earlier hello, only that connection ends. */
+bool peers__may_misjudge_log(const struct peers_link *link) {
+    return link->handshake.has_heard && strverscmp(link->version, "2.7") < 0 &&
+           start_history_has_met_any(&link->peers->memory);
+}
+
 void peers__take_objection(struct peers_link *link) {
     const struct peers *peers = link->peers;
     const struct peers_handlers *handlers = &peers->config.handlers;
     bool is_running = link->handshake.heard.objection == HANDSHAKE_OBJECTION_RUNNING;
+    if (!is_running && peers__may_misjudge_log(link))
+        return;
     if (start_history_believes(peers->newest, link->handshake.peer))
         handlers->on_copy(handlers->context, link->name, is_running);
 }

@@ -47,13 +47,14 @@ struct peers_peer {
     char address[ADDRESS_BYTES_MAX];
     char region[NAME_BYTES_MAX]; /* since this process started, like `version` */
     char version[NAME_BYTES_MAX];
-    struct rpc_dial *dial;       /* to an address that the node reported; NULL: none */
-    unsigned links;              /* connections on which it has proven its identity */
-    uint64_t heard_ms;           /* last message, on clock_ms(); 0: none since the start */
-    uint64_t lost_at_ms;         /* disconnected, and may be back at once (RETURN_MS); 0: not so */
-    raft_index noted_held_index; /* as in its note */
-    raft_index told_held_index;  /* as the other nodes were told */
-    struct durations trips;      /* all round trips */
+    struct rpc_dial *dial;      /* to an address that the node reported; NULL: none */
+    unsigned links;             /* connections on which it has proven its identity */
+    uint64_t heard_ms;          /* last message, on clock_ms(); 0: none since the start */
+    uint64_t lost_at_ms;        /* disconnected, and may be back at once (RETURN_MS); 0: not so */
+    raft_index told_held_index; /* as the other nodes were told */
+    struct durations trips;     /* all round trips */
+    /* The evidence against its older copies, as stored in its note. */
+    struct handshake_held noted_held;
     /* The newest round trips, as a ring. */
     uint64_t trips_us[PEERS_TRIPS];
     size_t trip_count;         /* all since it connected */
@@ -157,8 +158,9 @@ enum peers_note {
     PEERS_REMOVED = 8,  /* the receiver is a member no more, as of this index */
     PEERS_WANT = 9,     /* the sender's state is damaged: it wants one that holds this entry */
     PEERS_PROFILE = 16, /* what the sender advertises (profile.c) */
-    PEERS_HELD = 17,    /* the identity and the held index of a disconnected member (copies.c) */
-    PEERS_TOKENS = 24,  /* login tokens that are in use (auth.h) */
+    /* 17 is reserved. Before version 2.7, it carried a held index without its start. */
+    PEERS_HELD = 18,   /* a disconnected member: identity, held index, start nonce (copies.c) */
+    PEERS_TOKENS = 24, /* login tokens that are in use (auth.h) */
 };
 
 /* peers.c */
@@ -197,6 +199,8 @@ void peers__link_note_u64(struct peers_link *link, enum peers_note note, uint64_
 void peers__link_tell(struct peers_link *link);
 
 /* copies.c */
+/* Whether the other side could take this node's own progress for evidence of an older copy. */
+bool peers__may_misjudge_log(const struct peers_link *link);
 void peers__take_objection(struct peers_link *link);
 void peers__take_held(struct peers_link *link, struct bytes bytes);
 void peers__probe(struct peers_link *link);

@@ -165,6 +165,14 @@ static bool has_open_connection(const struct handshake *handshake) {
     return false;
 }
 
+/* Evidence that names no start is older than this connection. So it cannot be about a start that no
+ * peer had recorded when the connection opened. */
+static bool is_of_another_start(const struct handshake *handshake, struct handshake_held held) {
+    if (held.start_nonce == 0)
+        return handshake->is_new_start;
+    return held.start_nonce != handshake->heard.current.nonce || PLANTED(held_against_own_start);
+}
+
 static enum handshake_objection find_objection(const struct handshake *handshake) {
     const struct handshake_peer *peer = start_history_find(handshake->memory, handshake->peer);
     const struct handshake_hello *heard = &handshake->heard;
@@ -175,7 +183,8 @@ static enum handshake_objection find_objection(const struct handshake *handshake
     if (has_open_connection(handshake) && !PLANTED(copy_displaces_running))
         return HANDSHAKE_OBJECTION_PENDING;
     bool is_stale = heard->objection != HANDSHAKE_OBJECTION_UNKNOWN &&
-                    heard->last_index < peer->held_index && !PLANTED(copy_displaces_longer);
+                    heard->last_index < peer->held.index &&
+                    is_of_another_start(handshake, peer->held) && !PLANTED(copy_displaces_longer);
     return is_stale ? HANDSHAKE_OBJECTION_STALE : HANDSHAKE_OBJECTION_NONE;
 }
 
@@ -303,6 +312,8 @@ void handshake_receive(struct handshake *handshake, const struct handshake_hello
         handshake->memory->refused_connections_total++;
         return;
     }
+    if (!handshake->has_heard)
+        handshake->is_new_start = hello->is_asking;
     handshake->heard = *hello;
     handshake->has_heard = true;
     if (handshake->peer == 0)

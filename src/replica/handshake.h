@@ -27,7 +27,7 @@
  * Copies. A copy of a running node's disk has the newest pair in its history, so it looks like a
  * restart. A peer objects to a new start in two cases. The start before it responds to a ping that
  * was sent after the new one's hello, so both run at once. Or the new start began with a shorter
- * log than the committed entries that an earlier one reported to hold (raft_message.held_index).
+ * log than the committed entries that another start reported to hold (raft_message.held_index).
  * Neither can happen to a node that restarts on its own disk, at whatever address. While a
  * connection to the earlier start is open, the new one waits until that connection responds or
  * breaks.
@@ -198,6 +198,7 @@ struct handshake {
     raft_id peer;       /* 0: not known yet */
     uint64_t challenge; /* that the other side has to answer */
     bool has_heard;
+    bool is_new_start; /* the other side was still in its inquiry at its first hello */
     bool has_said;
     bool has_said_no; /* a hello was sent after the refusal */
     bool wants_note;  /* handshake_take_note() has a pair to give */

@@ -68,8 +68,15 @@ void start_history_met(struct start_history *memory, raft_id id) {
 
 void start_history_held(struct start_history *memory, raft_id id, raft_index index) {
     struct handshake_peer *peer = find(memory, id);
-    if (peer && index > peer->held_index)
-        peer->held_index = index;
+    if (peer && index > peer->held.index)
+        peer->held = (struct handshake_held){.index = index, .start_nonce = peer->newest.nonce};
+}
+
+void start_history_learn_held(struct start_history *memory, raft_id id,
+                              struct handshake_held held) {
+    struct handshake_peer *peer = find(memory, id);
+    if (peer && held.index > peer->held.index)
+        peer->held = held;
 }
 
 void start_history_sending(struct start_history *memory, const struct raft_message *message) {
@@ -110,6 +117,13 @@ bool start_history_has_met_all(const struct start_history *memory,
     for (size_t i = 0; i < configuration->count; i++)
         is_so = is_so && has_met(memory, configuration->members[i].id, self);
     return is_so;
+}
+
+bool start_history_has_met_any(const struct start_history *memory) {
+    for (size_t i = 0; i < memory->count; i++)
+        if (memory->peers[i].has_met)
+            return true;
+    return false;
 }
 
 static bool is_known_enough(const struct start_history *memory,

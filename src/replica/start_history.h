@@ -27,13 +27,20 @@ struct handshake_pair {
     uint64_t nonce;   /* random: tells two starts with the same counter apart */
 };
 
+/* Evidence against older copies of a node: its log has held the committed entries up to `index`. It
+ * says nothing against the start during which the log grew, so it names that start. */
+struct handshake_held {
+    raft_index index;
+    uint64_t start_nonce; /* 0: unknown, because a version before 2.7 stored the index */
+};
+
 struct handshake_peer {
     raft_id id;
     struct handshake_pair durable;    /* synced in the log's store; counter 0: none */
     struct handshake_pair newest;     /* the same, or a newer one that is being written */
     bool has_met;                     /* it has this node's current start on its disk */
     struct handshake_pair cleared_by; /* its last start that accepted this node; counter 0: none */
-    raft_index held_index;            /* its log has held the committed entries up to here */
+    struct handshake_held held;       /* the highest index that is known */
 };
 
 struct handshake;
@@ -66,8 +73,12 @@ MUST_USE enum status start_history_load(struct start_history *memory, raft_id id
  * handshake_noted() for every handshake. A pair older than the durable one changes nothing. */
 void start_history_noted(struct start_history *memory, raft_id id, struct handshake_pair pair);
 
-/* A peer has reported this held index, now or according to the log's store. */
+/* The newest recorded start of a peer has reported this held index. */
 void start_history_held(struct start_history *memory, raft_id id, raft_index index);
+
+/* Takes evidence about a peer from another member, or from the log's store. It may concern a start
+ * that this node has not met yet. */
+void start_history_learn_held(struct start_history *memory, raft_id id, struct handshake_held held);
 
 /* Call it for each outgoing message, even without a connection. A heartbeat tells which committed
  * entries the receiver has acknowledged, before that node can report them itself. */
@@ -86,6 +97,9 @@ bool start_history_has_met_quorum(const struct start_history *memory,
                                   const struct raft_configuration *configuration, raft_id self);
 bool start_history_has_met_all(const struct start_history *memory,
                                const struct raft_configuration *configuration, raft_id self);
+
+/* Whether any peer has recorded this node's start. Until then, its log cannot grow. */
+bool start_history_has_met_any(const struct start_history *memory);
 
 /* Whether this node may send Raft messages over its open handshakes, `waited_ms` after its start.
  * handshake.h has the rule. Once true, it stays true until the process ends, unless a member

@@ -6,7 +6,7 @@ import time
 
 from support import expect, main, test
 from support.cluster import TIMINGS, reserve_port
-from support.copies import copy_of, expect_serving, expect_stopped
+from support.copies import copy_of, expect_accepted, expect_serving, expect_stopped, restart_unseen
 from support.server import with_fault
 from support.story import patient, wait_until
 
@@ -102,6 +102,20 @@ def the_leader_passes_on_what_a_stopped_member_held(story):
     expect_serving([witness], b"after the original")
     leader.kill()
     expect_stopped(copy.launch(), f"witness={witness.name}")
+
+
+@test
+def a_member_that_missed_a_restart_accepts_the_original_and_stops_an_older_copy(story):
+    cluster = story.cluster(3).start()
+    node, witness, messenger = cluster
+    copy = copy_of(story, node)
+    copy.settings["PEERS"] = ",".join(f"{other.name}={other.address}" for other in cluster)
+    restart_unseen(cluster, node, witness, messenger)
+    restart_each([witness])
+    messenger.kill()
+    expect_stopped(copy.launch(), f"witness={witness.name}")
+    expect_accepted(cluster, node, witness)
+    expect_serving([node, witness], b"after the partition")
 
 
 @test

@@ -152,9 +152,41 @@ static void send(struct sim *sim, size_t from, size_t to, const struct handshake
     sim_plan_owned(sim, at_us - sim->now_us, arrive, sim, flight, 0);
 }
 
+/* ---- Held indexes ---------------------------------------------------------------------------- */
+
+static void show(struct sim_node *node, raft_id id, raft_index held_index) {
+    struct sim_shown *shown = &node->shown[sim_node_of(node->sim, id)->number];
+    if (start_history_find(&node->party.memory, id) &&
+        (shown->id != id || shown->held_index < held_index))
+        *shown = (struct sim_shown){.id = id, .held_index = held_index};
+}
+
+static bool reaches(struct sim *sim, size_t self, size_t other) {
+    return is_linked(sim, self, other) && !must_wait(sim, other, self) &&
+           end_of(sim, other, self)->handshake.state == HANDSHAKE_OPEN;
+}
+
+/* The note PEERS_HELD of peers/copies.c. A real connection times out where a simulated one only
+ * waits, so a member that is paused or cut off counts as disconnected. */
+static void share_held(struct sim *sim, size_t self, size_t absent) {
+    const struct sim_node *node = &sim->nodes[self];
+    const struct sim_shown *shown = &node->shown[absent];
+    const struct handshake_peer *known = start_history_find(&node->party.memory, shown->id);
+    if (!known || known->id != sim->nodes[absent].id || reaches(sim, self, absent))
+        return;
+    for (size_t other = 0; other < sim->weather.node_count; other++) {
+        if (!reaches(sim, self, other))
+            continue;
+        start_history_learn_held(&sim->nodes[other].party.memory, known->id, known->held);
+        show(&sim->nodes[other], known->id, shown->held_index);
+    }
+}
+
 /* ---- Reviews and probes ---------------------------------------------------------------------- */
 
 static void review(struct sim *sim, size_t self) {
+    for (size_t other = 0; !is_copy(self) && other < sim->weather.node_count; other++)
+        share_held(sim, self, other);
     for (size_t other = 0; other < SIM_PARTIES_MAX; other++)
         if (is_linked(sim, self, other))
             handshake_review(&end_of(sim, self, other)->handshake);
@@ -376,13 +408,6 @@ void sim_links_down(struct sim *sim, size_t party) {
 }
 
 /* ---- Messages -------------------------------------------------------------------------------- */
-
-static void show(struct sim_node *node, raft_id id, raft_index held_index) {
-    struct sim_shown *shown = &node->shown[sim_node_of(node->sim, id)->number];
-    if (start_history_find(&node->party.memory, id) &&
-        (shown->id != id || shown->held_index < held_index))
-        *shown = (struct sim_shown){.id = id, .held_index = held_index};
-}
 
 void sim_links_sending(struct sim_node *node, const struct raft_message *message) {
     start_history_sending(&node->party.memory, message);

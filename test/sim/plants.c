@@ -18,6 +18,7 @@ static const struct plant plants[] = {
     {"copy_does_not_ask", "a start is recorded before all members could object"},
     {"copy_outruns_leader", "a follower accepts a copy before its leader could object"},
     {"forget_last_ack", "a copy may lack the last entries that its original acknowledged"},
+    {"held_against_own_start", "a node is taken for an older copy, because its own log has grown"},
     {"retry_old_vote", "a batch that found no room brings an old vote back"},
     {"retry_truncated", "a batch that found no room brings truncated entries back"},
     {"count_vote_twice", "a vote that comes twice counts twice"},

@@ -45,6 +45,9 @@ use_version_before "$current"
 [ $# -eq 0 ] || exit 0
 /usr/bin/python3 test/upgrade/members_test.py
 
+use_version_before 2.7.0
+/usr/bin/python3 test/upgrade/copies_test.py
+
 use_version_before 2.6.0
 /usr/bin/python3 test/upgrade/rollback_test.py
 

@@ -739,6 +739,33 @@ static void a_copy_that_lacks_acknowledged_entries_is_refused(void **state) {
     assert_states(meet(&a, &b), HANDSHAKE_OPEN, HANDSHAKE_OPEN);
 }
 
+static void a_shared_held_index_counts_against_every_start_but_its_own(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER), early_copy, late_copy;
+    struct node absent = given_node(3, CLUSTER);
+    (void)visit(&absent, &b);
+    given_copy(&early_copy, &b);
+    start(&b);
+    given_copy(&late_copy, &b);
+    given_acknowledged(&a, &b);
+    start_history_learn_held(&absent.memory, 2, start_history_find(&a.memory, 2)->held);
+    assert_states(visit(&absent, &early_copy), HANDSHAKE_COPY_PEER, HANDSHAKE_COPY_SELF);
+    assert_states(visit(&absent, &late_copy), HANDSHAKE_COPY_PEER, HANDSHAKE_COPY_SELF);
+    assert_states(visit(&absent, &b), HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+}
+
+static void a_held_index_without_a_start_counts_only_during_the_inquiry(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER);
+    (void)visit(&a, &b);
+    start_history_learn_held(&a.memory, 2, (struct handshake_held){.index = 100});
+    start(&b);
+    b.memory.is_asking = true;
+    assert_states(visit(&a, &b), HANDSHAKE_COPY_PEER, HANDSHAKE_COPY_SELF);
+    b.memory.is_asking = false;
+    assert_states(visit(&a, &b), HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+}
+
 /* It tells no last index. */
 static void a_member_may_go_back_to_version_2_2(void **state) {
     (void)state;
@@ -1037,6 +1064,8 @@ int main(void) {
         cmocka_unit_test(a_copy_of_a_connected_member_is_refused_and_leaves_no_trace),
         cmocka_unit_test(a_restart_waits_until_the_dead_connection_breaks),
         cmocka_unit_test(a_copy_that_lacks_acknowledged_entries_is_refused),
+        cmocka_unit_test(a_shared_held_index_counts_against_every_start_but_its_own),
+        cmocka_unit_test(a_held_index_without_a_start_counts_only_during_the_inquiry),
         cmocka_unit_test(a_member_may_go_back_to_version_2_2),
         cmocka_unit_test(a_cloned_cluster_stops_when_it_meets_the_original),
         cmocka_unit_test(a_clone_is_not_believed_while_its_original_is_down),
