@@ -331,6 +331,25 @@ static void follow_label(struct peers *peers, const struct rpc_hello *hello) {
         memcpy(peers->label, hello->cluster_label, len + 1);
 }
 
+/* Without CLUSTER, the label is a hash of the names in PEERS and NODE_ID. */
+static bool is_hash(const char *label) {
+    return strlen(label) == 16 && strspn(label, "0123456789abcdef") == 16;
+}
+
+/* Names the setting from which the differing labels were derived. NULL: CLUSTER was set. */
+static const char *explain_label(const struct peers *peers, const struct rpc_hello *hello) {
+    if (hello->cluster_label[0] == '\0')
+        return "it has neither PEERS nor SEEDS";
+    if (peers->label[0] == '\0')
+        return "this node has neither PEERS nor SEEDS";
+    if (!is_hash(peers->label) || !is_hash(hello->cluster_label))
+        return NULL;
+    for (size_t i = 0; i < peers->config.target_count; i++)
+        if (strcmp(peers->targets[i].name, hello->name) == 0)
+            return "its PEERS has other names than this node's PEERS and NODE_ID";
+    return "its NODE_ID is missing or misspelled in this node's PEERS";
+}
+
 /* Nodes with another cluster label are refused, unless they are members. */
 static bool check_label(struct peers_link *link, const struct rpc_hello *hello) {
     struct peers *peers = link->peers;
@@ -347,10 +366,14 @@ static bool check_label(struct peers_link *link, const struct rpc_hello *hello) 
         peers_join(peers, 0); /* new connections begin with the new label */
         return false;
     }
-    snprintf(peers->stranger, sizeof peers->stranger, "%.*s has CLUSTER=%.*s", (int)NAME_BYTES_MAX,
-             hello->name, (int)SHORT_NAME_BYTES_MAX, hello->cluster_label);
-    note_refusal(peers, hello->name, "it has another label in CLUSTER");
-    log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "connection refused: the peer has another CLUSTER",
+    const char *reason = explain_label(peers, hello);
+    if (!reason) {
+        reason = "it has another label in CLUSTER";
+        snprintf(peers->stranger, sizeof peers->stranger, "%.*s has CLUSTER=%.*s",
+                 (int)NAME_BYTES_MAX, hello->name, (int)SHORT_NAME_BYTES_MAX, hello->cluster_label);
+    }
+    note_refusal(peers, hello->name, reason);
+    log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "connection refused", log_text("reason", reason),
               log_text("label", hello->cluster_label), log_text("peer", hello->name),
               log_text("remote", rpc_link_remote(link->rpc)));
     end(link);
