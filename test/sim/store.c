@@ -1,5 +1,6 @@
 #include "sim/store.h"
 
+#include "sim/folders.h"
 #include "store/restart.h"
 
 #include <dirent.h>
@@ -13,7 +14,6 @@
 #include <unistd.h>
 
 #define CLUSTER_ID 1
-#define PATH_BYTES 512
 
 /* What the server's default leaves for votes and single entries matters less than its being
  * there. */
@@ -27,75 +27,6 @@ static const char *memory_folder(void) {
     return is_usable ? "/dev/shm" : "/tmp";
 }
 
-/* ---- Files ----------------------------------------------------------------------------------- */
-
-typedef void visit_name(const char *path, const char *name, const char *to);
-
-/* All names in a folder but the two dots; the folder may be missing. */
-static void each_name(const char *folder, visit_name *visit, const char *to) {
-    DIR *listing = opendir(folder);
-    const struct dirent *entry;
-    char path[PATH_BYTES];
-    while (listing && (entry = readdir(listing)) != NULL) {
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-            continue;
-        CHECK(snprintf(path, sizeof path, "%s/%s", folder, entry->d_name) < PATH_BYTES);
-        visit(path, entry->d_name, to);
-    }
-    if (listing)
-        (void)closedir(listing);
-}
-
-static void remove_folder(const char *path);
-
-static void remove_any(const char *path, const char *name, const char *to) {
-    (void)name, (void)to;
-    if (unlink(path) != 0 && errno != ENOENT) /* two may tidy up at a time */
-        remove_folder(path);
-}
-
-static void remove_folder(const char *path) {
-    each_name(path, remove_any, NULL);
-    (void)rmdir(path);
-}
-
-static void copy_bytes(int from, int to) {
-    static uint8_t memory[64 * KIB];
-    off_t at = lseek(from, 0, SEEK_DATA);
-    while (at >= 0) {
-        off_t end = lseek(from, at, SEEK_HOLE);
-        while (at < end) {
-            size_t wanted = end - at < (off_t)sizeof memory ? (size_t)(end - at) : sizeof memory;
-            CHECK(pread(from, memory, wanted, at) == (ssize_t)wanted);
-            CHECK(pwrite(to, memory, wanted, at) == (ssize_t)wanted);
-            at += (off_t)wanted;
-        }
-        at = lseek(from, end, SEEK_DATA);
-    }
-}
-
-static void copy_file(const char *path, const char *copy, const struct stat *info) {
-    int source = open(path, O_RDONLY | O_CLOEXEC);
-    int target = open(copy, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    CHECK(source >= 0 && target >= 0 && ftruncate(target, info->st_size) == 0);
-    copy_bytes(source, target);
-    (void)close(source);
-    (void)close(target);
-}
-
-static void copy_any(const char *path, const char *name, const char *to) {
-    char copy[PATH_BYTES];
-    struct stat info;
-    CHECK(snprintf(copy, sizeof copy, "%s/%s", to, name) < PATH_BYTES);
-    CHECK(stat(path, &info) == 0);
-    if (!S_ISDIR(info.st_mode)) {
-        copy_file(path, copy, &info);
-        return;
-    }
-    CHECK(mkdir(copy, 0700) == 0);
-    each_name(path, copy_any, copy);
-}
-
 /* ---- Life ------------------------------------------------------------------------------------ */
 
 static void path_of(size_t number, char *path, size_t capacity) {
@@ -104,11 +35,11 @@ static void path_of(size_t number, char *path, size_t capacity) {
 }
 
 void sim_stores_remove(size_t end) {
-    char path[PATH_BYTES];
+    char path[SIM_PATH_BYTES];
     sim_files_use(NULL); /* the run may have ended in the middle of a call */
     for (size_t number = 0; number < end; number++) {
         path_of(number, path, sizeof path);
-        remove_folder(path);
+        sim_path_remove(path);
     }
 }
 
@@ -116,14 +47,14 @@ void sim_stores_remove(size_t end) {
 static void remove_left_over(void) {
     DIR *listing = opendir(memory_folder());
     const struct dirent *entry;
-    char path[PATH_BYTES];
+    char path[SIM_PATH_BYTES];
     int pid;
     while (listing && (entry = readdir(listing)) != NULL) {
         bool is_ours = sscanf(entry->d_name, "phalanx-sim.%d.", &pid) == 1;
         if (!is_ours || kill(pid, 0) == 0 || errno != ESRCH)
             continue;
-        CHECK(snprintf(path, sizeof path, "%s/%s", memory_folder(), entry->d_name) < PATH_BYTES);
-        remove_folder(path);
+        CHECK(snprintf(path, sizeof path, "%s/%s", memory_folder(), entry->d_name) < SIM_PATH_BYTES);
+        sim_path_remove(path);
     }
     if (listing)
         (void)closedir(listing);
@@ -136,14 +67,14 @@ void sim_store_new(struct sim_store *store, size_t number, uint64_t seed) {
     is_tidy = true;
     *store = (struct sim_store){0};
     path_of(number, store->path, sizeof store->path);
-    remove_folder(store->path);
+    sim_path_remove(store->path);
     sim_files_open(&store->files, seed);
 }
 
 void sim_store_free(struct sim_store *store) {
     sim_store_close(store);
     sim_files_close(&store->files);
-    remove_folder(store->path);
+    sim_path_remove(store->path);
 }
 
 enum status sim_store_open(struct sim_store *store, raft_id id,
@@ -179,8 +110,7 @@ const char *sim_store_problem(const struct sim_store *store) {
 void sim_store_copy(struct sim_store *copy, size_t number, const struct sim_store *store) {
     CHECK(!store->log);
     sim_store_new(copy, number, sim_mix(store->files.random.state, number));
-    CHECK(mkdir(copy->path, 0700) == 0);
-    each_name(store->path, copy_any, copy->path);
+    sim_path_copy(store->path, copy->path);
 }
 
 /* All that was written is taken for synced: a list's head must not move. */
@@ -279,9 +209,9 @@ bool sim_store_is_sound(struct sim_store *store) {
 }
 
 void sim_store_forget_state(struct sim_store *store) {
-    char path[PATH_BYTES];
-    CHECK(!store->log && snprintf(path, sizeof path, "%s/state", store->path) < PATH_BYTES);
-    remove_folder(path);
+    char path[SIM_PATH_BYTES];
+    CHECK(!store->log && snprintf(path, sizeof path, "%s/state", store->path) < SIM_PATH_BYTES);
+    sim_path_remove(path);
 }
 
 /* ---- Snapshots ------------------------------------------------------------------------------- */
@@ -320,10 +250,10 @@ enum status sim_store_build(struct sim_store *store, uint64_t generation,
 /* ---- Damage ---------------------------------------------------------------------------------- */
 
 /* The newest segment: names of one length, which count up. */
-static void take_newest(const char *path, const char *name, const char *newest) {
-    const char *end = strstr(name, ".seg");
+static void take_newest(void *newest, const char *path) {
+    const char *end = strstr(path, ".seg");
     if (end && strcmp(path, newest) > 0)
-        memcpy((char *)(uintptr_t)newest, path, strlen(path) + 1);
+        memcpy(newest, path, strlen(path) + 1);
 }
 
 /* Behind the last byte that is not zero, rounded up. */
@@ -342,10 +272,10 @@ static uint64_t end_of_bytes(int fd) {
 }
 
 void sim_store_rot(struct sim_store *store, uint64_t pick) {
-    char log[PATH_BYTES], newest[PATH_BYTES] = "";
+    char log[SIM_PATH_BYTES], newest[SIM_PATH_BYTES] = "";
     uint8_t byte;
-    CHECK(snprintf(log, sizeof log, "%s/log", store->path) < PATH_BYTES);
-    each_name(log, take_newest, newest);
+    CHECK(snprintf(log, sizeof log, "%s/log", store->path) < SIM_PATH_BYTES);
+    sim_folder_each(log, take_newest, newest);
     int fd = open(newest, O_RDWR | O_CLOEXEC);
     CHECK(fd >= 0);
     off_t at = (off_t)((pick >> 3) % end_of_bytes(fd));
