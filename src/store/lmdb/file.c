@@ -42,12 +42,6 @@ static enum status read_through(int fd, size_t file_bytes) {
     return is_lost ? STATUS_CORRUPT : STATUS_IO;
 }
 
-/* Whether LMDB has not written its first pages yet: the file was only allocated, or a crash came
- * before they reached the disk. If records should be in it, other checks notice. */
-static bool is_unwritten(const uint8_t *file, size_t len) {
-    return file[0] == 0 && memcmp(file, file + 1, len - 1) == 0;
-}
-
 struct scan {
     struct store_ahead ahead;
     const struct store_env_options *options;
@@ -81,7 +75,9 @@ static enum status prove_open(struct store_directory *directory, const char *nam
     void *file = mmap(NULL, len, PROT_READ, MAP_SHARED, fd, 0);
     if (file == MAP_FAILED)
         return errno == ENOMEM ? STATUS_NO_MEMORY : STATUS_IO;
-    *ret_is_unwritten = is_unwritten(file, len);
+    /* If records should be in an unwritten file, other checks notice. */
+    *ret_is_unwritten =
+        store__pages_is_unwritten(bytes_of(file, len), (size_t)sysconf(_SC_PAGESIZE));
     if (!*ret_is_unwritten)
         status = prove_map(fd, bytes_of(file, len), options, &proof);
     (void)munmap(file, len); /* same address and size as for mmap() */

@@ -1,6 +1,7 @@
 #include "store/lmdb/pages.h"
 
 #include "base/wire.h"
+#include "store/log/zero_sectors.h"
 
 #define MAGIC 0xBEEFC0DEU
 #define VERSION 1U
@@ -153,6 +154,17 @@ enum status store__pages_open(struct bytes file, struct store_pages *ret_pages) 
     enum status status = read_metas(file, metas);
     size_t newest = status == STATUS_OK && metas[1].transaction > metas[0].transaction;
     return status == STATUS_OK ? take_meta(file, &metas[newest], ret_pages) : status;
+}
+
+bool store__pages_is_unwritten(struct bytes file, size_t page_bytes) {
+    for (size_t number = 0; number < 2; number++) {
+        size_t start = number * page_bytes, end = start + META_BYTES;
+        struct meta meta;
+        if (end <= file.len && read_meta(file.data + start, number, &meta) == STATUS_OK)
+            return meta.transaction == 0 && store__is_zero(bytes_of(file.data, start)) &&
+                   store__is_zero(bytes_of(file.data + end, file.len - end));
+    }
+    return store__is_zero(file);
 }
 
 enum status store__pages_open_at(struct bytes file, uint64_t transaction,

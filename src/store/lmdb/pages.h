@@ -63,6 +63,10 @@ struct store_node {
  * Else STATUS_CORRUPT, or STATUS_UNSUPPORTED: another format. */
 MUST_USE enum status store__pages_open(struct bytes file, struct store_pages *ret_pages);
 
+/* Whether a crash interrupted the creation of the file. It then has only zeros, except that one of
+ * its two initial meta pages may have reached the disk. */
+bool store__pages_is_unwritten(struct bytes file, size_t page_bytes);
+
 /* The file as `transaction` left it, which is one of the last two. */
 MUST_USE enum status store__pages_open_at(struct bytes file, uint64_t transaction,
                                           struct store_pages *ret_pages);

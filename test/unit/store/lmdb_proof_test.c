@@ -146,6 +146,28 @@ static void sees_any_missing_end(void **state) {
     free(copy.data);
 }
 
+static void expect_unwritten_without_either_meta_page(const struct temporary *t, bool is_expected) {
+    size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+    for (size_t lost = 0; lost < 2; lost++) {
+        struct copy copy = read_copy(temporary_path(t, "data/state/data.mdb"));
+        const struct bytes file = bytes_of(copy.data, copy.len);
+        assert_false(store__pages_is_unwritten(file, page_bytes));
+        memset(copy.data + lost * page_bytes, 0, page_bytes);
+        assert_int_equal(store__pages_is_unwritten(file, page_bytes), is_expected);
+        free(copy.data);
+    }
+}
+
+static void a_lost_meta_page_is_harmless_only_before_the_first_commit(void **state) {
+    struct state_fixture f = {0};
+    state_open(&f, *state);
+    expect_unwritten_without_either_meta_page(*state, true);
+    state_put_many(&f, 1, 1);
+    state_flush(&f);
+    expect_unwritten_without_either_meta_page(*state, false);
+    state_close(&f);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, temporary_setup, temporary_teardown)
 
 int main(void) {
@@ -154,6 +176,7 @@ int main(void) {
         TEST(sees_a_page_that_lies_over_its_neighbour),
         TEST(sees_any_damage_that_matters),
         TEST(sees_any_missing_end),
+        TEST(a_lost_meta_page_is_harmless_only_before_the_first_commit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
