@@ -83,7 +83,11 @@ void store__log_segments_close(struct store_log *log) {
     free(log->segments);
     log->segments = NULL;
     log->segment_count = 0;
-    store__segment_discard(log->spare, log->folder);
+    /* A failed write of the meta records may have named the spare. The next start finds out. */
+    if (log->spare && store__log_has_failed(log))
+        store__segment_close(log->spare);
+    else
+        store__segment_discard(log->spare, log->folder);
     log->spare = NULL;
 }
 
