@@ -155,7 +155,8 @@ static void run_job(const struct settings *s, struct totals *totals, uint64_t jo
     }
 }
 
-static void run_jobs(const struct settings *s, struct totals *totals) {
+/* False: a job crashed, so the totals lack its remaining seeds. */
+static bool run_jobs(const struct settings *s, struct totals *totals) {
     for (uint64_t job = 1; job < s->jobs; job++) {
         pid_t child = fork();
         if (child < 0)
@@ -166,8 +167,10 @@ static void run_jobs(const struct settings *s, struct totals *totals) {
         }
     }
     run_job(s, totals, 0);
-    while (wait(NULL) > 0)
-        continue;
+    bool is_complete = true;
+    for (int status; wait(&status) > 0;)
+        is_complete = is_complete && status == 0;
+    return is_complete;
 }
 
 static bool sum_up(const struct settings *s, const struct totals *totals) {
@@ -219,6 +222,9 @@ int main(int argc, char **argv) {
         usage_refuse(&usage, "no memory");
     setvbuf(stdout, NULL, _IOFBF, 1 << 16);
     fflush(stdout);
-    run_jobs(&s, totals);
+    if (!run_jobs(&s, totals)) {
+        puts("FAILED: a job crashed; run the same seeds without --jobs");
+        return 1;
+    }
     return sum_up(&s, totals) ? 0 : 1;
 }
