@@ -101,9 +101,10 @@ int close(int fd) {
 
 /* ---- Life ------------------------------------------------------------------------------------ */
 
-void sim_files_open(struct sim_files *files, uint64_t seed) {
+void sim_files_open(struct sim_files *files, const char *root, uint64_t seed) {
     *files = (struct sim_files){.random = {.state = seed}, .calls_until_kill = NEVER};
     TAILQ_INIT(&files->unsynced);
+    sim_names_open(&files->names, root);
 }
 
 static void forget(struct sim_files *files, struct sim_extent *extent) {
@@ -112,9 +113,14 @@ static void forget(struct sim_files *files, struct sim_extent *extent) {
     free(extent);
 }
 
-void sim_files_close(struct sim_files *files) {
+static void forget_all(struct sim_files *files) {
     while (!TAILQ_EMPTY(&files->unsynced))
         forget(files, TAILQ_FIRST(&files->unsynced));
+}
+
+void sim_files_close(struct sim_files *files) {
+    forget_all(files);
+    sim_names_close(&files->names);
 }
 
 void sim_files_use(struct sim_files *files) {
@@ -314,7 +320,8 @@ void sim_files_lose_power(struct sim_files *files, enum sim_power_loss loss) {
     struct sim_extent *extent;
     TAILQ_FOREACH_REVERSE(extent, &files->unsynced, sim_extents, link)
     restore(extent, loss, salt);
-    sim_files_close(files);
+    forget_all(files);
+    sim_names_lose_power(&files->names, loss == SIM_LOSES_ALL, salt);
 }
 
 /* ---- The kernel's calls ---------------------------------------------------------------------- */
@@ -398,7 +405,17 @@ int fdatasync(int fd) {
 }
 
 int fsync(int fd) {
-    return used ? fdatasync(fd) : (int)syscall(SYS_fsync, fd);
+    if (!used)
+        return (int)syscall(SYS_fsync, fd);
+    if (fdatasync(fd) != 0)
+        return -1;
+    sim_names_sync(&used->names, fd);
+    return 0;
+}
+
+/* A killed process cannot clean up on its way out. */
+int unlink(const char *path) {
+    return used && !lives() ? -1 : unlinkat(AT_FDCWD, path, 0);
 }
 
 /* Blocks are but a length here: a file has them up to its end, and they take no memory. */

@@ -4,11 +4,12 @@
  * was not synced: all of it, or any sectors of it.
  *
  * A sync that fails leaves in the page cache, clean, what the disk never got, as Linux does: no
- * later sync brings it there, only another write. Names, lengths and allocated blocks are durable
- * at once. */
+ * later sync brings it there, only another write. Lengths and allocated blocks are durable at once.
+ * Names are durable once their folder is synced (names.h). */
 #ifndef PHALANX_SIM_FILES_H
 #define PHALANX_SIM_FILES_H
 
+#include "sim/names.h"
 #include "sim/random.h"
 
 #include <bsd/sys/queue.h>
@@ -20,27 +21,28 @@ TAILQ_HEAD(sim_extents, sim_extent);
 
 struct sim_files {
     struct sim_extents unsynced; /* oldest first */
+    struct sim_names names;      /* those that are durable */
     struct sim_random random;    /* the kernel's: getrandom() */
-    uint64_t calls;              /* writes and syncs, ever */
+    uint64_t calls;              /* writes, syncs and unlinks, ever */
     uint64_t calls_until_kill;   /* the process is killed at that one: none has any effect */
     bool is_full;                /* no further blocks */
     bool is_failing;             /* the next sync fails */
 };
 
-void sim_files_open(struct sim_files *files, uint64_t seed);
+void sim_files_open(struct sim_files *files, const char *root, uint64_t seed);
 void sim_files_close(struct sim_files *files);
 
 /* Whose calls the process makes from now on; NULL: its own, which go to the kernel. */
 void sim_files_use(struct sim_files *files);
 
-/* The process is killed so many writes and syncs from now; 0: at the next one. It lives again. */
+/* The process is killed so many `calls` from now; 0: at the next one. It lives again. */
 void sim_files_kill(struct sim_files *files, uint64_t calls);
 void sim_files_revive(struct sim_files *files);
 
 /* The power goes: for a process that was killed, with none of its files open. */
 enum sim_power_loss {
     SIM_LOSES_ALL,  /* that was not synced */
-    SIM_LOSES_SOME, /* any sectors */
+    SIM_LOSES_SOME, /* any sectors and names */
 };
 void sim_files_lose_power(struct sim_files *files, enum sim_power_loss loss);
 

@@ -53,7 +53,8 @@ static void remove_left_over(void) {
         bool is_ours = sscanf(entry->d_name, "phalanx-sim.%d.", &pid) == 1;
         if (!is_ours || kill(pid, 0) == 0 || errno != ESRCH)
             continue;
-        CHECK(snprintf(path, sizeof path, "%s/%s", memory_folder(), entry->d_name) < SIM_PATH_BYTES);
+        CHECK(snprintf(path, sizeof path, "%s/%s", memory_folder(), entry->d_name) <
+              SIM_PATH_BYTES);
         sim_path_remove(path);
     }
     if (listing)
@@ -68,7 +69,7 @@ void sim_store_new(struct sim_store *store, size_t number, uint64_t seed) {
     *store = (struct sim_store){0};
     path_of(number, store->path, sizeof store->path);
     sim_path_remove(store->path);
-    sim_files_open(&store->files, seed);
+    sim_files_open(&store->files, store->path, seed);
 }
 
 void sim_store_free(struct sim_store *store) {
@@ -111,6 +112,7 @@ void sim_store_copy(struct sim_store *copy, size_t number, const struct sim_stor
     CHECK(!store->log);
     sim_store_new(copy, number, sim_mix(store->files.random.state, number));
     sim_path_copy(store->path, copy->path);
+    sim_names_sync_all(&copy->files.names);
 }
 
 /* All that was written is taken for synced: a list's head must not move. */
