@@ -312,6 +312,50 @@ static void a_long_lease_keeps_its_remaining_time_over_a_crash(void **state) {
     world_free(w);
 }
 
+/* The log knows that only `left_ms` remain of a lease of 10 s, and then the leader fails. */
+static struct world *given_a_failover_near_the_end(uint64_t left_ms) {
+    struct world *w = given_a_lease(3, 10);
+    world_elapse_with(w, 10000 - left_ms, 0);
+    (void)world_put(w, "k", "v"); /* has the logged time */
+    world_agree(w, 0);
+    world_depose(w);
+    world_lead_again(w);
+    world_agree(w, 0);
+    return w;
+}
+
+static void a_failover_extends_it_by_one_election_timeout(void **state) {
+    (void)state;
+    for (uint64_t left_ms = 100; left_ms < 3000; left_ms += 900) {
+        struct world *w = given_a_failover_near_the_end(left_ms);
+        world_elapse_with(w, left_ms + w->config.raft.election_timeout_ms - 100, 0);
+        assert_true(has_lease(w));
+        world_elapse_with(w, 200, 0);
+        assert_false(has_lease(w));
+        world_free(w);
+    }
+}
+
+static void its_holder_has_time_to_find_the_new_leader(void **state) {
+    (void)state;
+    struct world *w = given_a_failover_near_the_end(100);
+    world_elapse_with(w, w->config.raft.election_timeout_ms, 0);
+    assert_int_equal(renew(w), 10);
+    world_elapse_with(w, 9900, 0);
+    assert_true(has_lease(w));
+    world_free(w);
+}
+
+static void a_failover_never_gives_it_more_than_its_ttl(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(3, 5);
+    transfer_there_and_back(w); /* writes a checkpoint with the whole TTL left */
+    world_depose(w);
+    world_lead_again(w);
+    assert_int_equal(left_s(w), 4);
+    world_free(w);
+}
+
 static void regular_renewals_write_nothing(void **state) {
     (void)state;
     struct world *w = given_a_lease(1, 60);
@@ -460,6 +504,9 @@ int main(void) {
         cmocka_unit_test(bulk_writes_leave_space_for_small_ones_and_for_expiries),
         cmocka_unit_test(renewals_go_on_during_a_transfer_that_fails),
         cmocka_unit_test(a_long_lease_keeps_its_remaining_time_over_a_crash),
+        cmocka_unit_test(a_failover_extends_it_by_one_election_timeout),
+        cmocka_unit_test(its_holder_has_time_to_find_the_new_leader),
+        cmocka_unit_test(a_failover_never_gives_it_more_than_its_ttl),
         cmocka_unit_test(regular_renewals_write_nothing),
         cmocka_unit_test(there_are_no_checkpoints_beside_an_older_member),
         cmocka_unit_test(compaction_by_revision_keeps_that_many),
