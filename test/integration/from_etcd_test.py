@@ -114,28 +114,22 @@ def goes_on_after_a_restart_of_either_side_and_a_compaction(story):
 
 @test
 def begins_again_when_the_revision_that_it_reads_is_compacted(story):
-    server = story.server().start()
-    source, target = Shell(server.address), Shell(story.server().start().address)
-    fill(source, story, 2000)
+    server, new = story.server().start(), story.server().start()
+    source, target = Shell(server.address), Shell(new.address)
+    fill(source, story, 6000)
     links = Links()
     story.at_end(links.end)
-    port = links.lead_to("source", server.address.rpartition(":")[2], source="reader")
-    links.slow(["reader"], ["source"], 500)  # so long takes each page
-    said = story.directory / "said"
-    with open(said, "wb") as stderr:
-        process = subprocess.Popen([CLI, "import", "-source", f"127.0.0.1:{port}", "-addr", target.address,
-                                    "-timeout", "60s"], stdout=subprocess.DEVNULL, stderr=stderr)
+    port = links.lead_to("target", new.address.rpartition(":")[2], source="import")
+    links.drop_large_packets(["import"], ["target"])  # the import waits at its first batch, with pages left to read
+    process = subprocess.Popen([CLI, "import", "-source", server.address, "-addr", f"127.0.0.1:{port}",
+                                "-timeout", "300s"], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
     story.at_end(process.kill)
-
-    def is_compacted():
-        expect(process.poll() is None, "it ended before", said.read_text())
-        source.ok("put", "again", "and again")
-        source.ok("compact", str(source.json("get", "again")["mod_revision"]))
-        return "has compacted" in said.read_text()
-
-    wait_until(is_compacted, 60, "a page that is compacted")
-    links.heal(["reader"], ["source"])
-    expect(process.wait(timeout=300) == 0, said.read_text())
+    # fill() and the check of the target read once each. The next page fixes the revision of the copy.
+    wait_until(lambda: server.metric("etcd_mvcc_range_total") >= 4, 60, "the first pages of the copy")
+    source.ok("compact", str(server.put("again", "and again").revision))
+    links.heal(["import"], ["target"])
+    _, said = process.communicate(timeout=300)
+    expect(process.returncode == 0 and "has compacted" in said, said)
     expect(target.ok("export") == source.ok("export"))
 
 
