@@ -9,6 +9,7 @@ static const struct plant plants[] = {
     {"apply_before_durable", "what is committed is applied before it is on this disk"},
     {"durable_by_index", "a completion counts for entries that were rewritten since"},
     {"skip_sync_at_open", "what a start reads is not synced before it is relied on"},
+    {"skip_directory_sync", "the names of new files are not synced"},
     {"recover_truncated", "entries that the first frame truncates make a start fail"},
     {"forget_commit", "a start ignores the commit index in the log"},
     {"caught_up_by_count", "a member within 1,000 entries counts as caught up"},
