@@ -3,6 +3,7 @@
 # the tests here with both. What is built stays in build/previous.
 # PHALANX_PREVIOUS names that server instead, with its other programs beside it; nothing is built then.
 # `run.sh -- COMMAND...` runs only that command, with PHALANX_PREVIOUS set.
+# `run.sh --older` runs the cases for the versions before that one, back to 2.1.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=test/integration
@@ -14,8 +15,8 @@ use_version_before() { # version
     local began previous folder
     if [ -n "$given" ]; then
         [ "$1" != "$current" ] || return 0
-        echo "upgrade: PHALANX_PREVIOUS is set, so the tests of versions before $1 are skipped"
-        exit 0
+        echo "upgrade: unset PHALANX_PREVIOUS to test the versions before $1" >&2
+        exit 1
     fi
     began=$(git log --format=%H -S"phalanx VERSION $1 " -- CMakeLists.txt | tail -1)
     if ! previous=$(git rev-parse --quiet --verify "$began^"); then
@@ -39,14 +40,16 @@ use_version_before() { # version
     export PHALANX_PREVIOUS=$PWD/$folder/build/bin/phalanx-server
 }
 
-use_version_before "$current"
-[ "${1:-}" != -- ] || exec "${@:2}"
-/usr/bin/python3 test/upgrade/upgrade_test.py "$@"
-[ $# -eq 0 ] || exit 0
-/usr/bin/python3 test/upgrade/members_test.py
-
-use_version_before 2.7.0
-/usr/bin/python3 test/upgrade/copies_test.py
+if [ "${1:-}" != --older ]; then
+    use_version_before "$current"
+    [ "${1:-}" != -- ] || exec "${@:2}"
+    /usr/bin/python3 test/upgrade/upgrade_test.py "$@"
+    [ $# -eq 0 ] || exit 0
+    /usr/bin/python3 test/upgrade/members_test.py
+    /usr/bin/python3 test/upgrade/rollback_test.py
+    use_version_before 2.7.0
+    exec /usr/bin/python3 test/upgrade/copies_test.py
+fi
 
 use_version_before 2.6.0
 /usr/bin/python3 test/upgrade/rollback_test.py
