@@ -216,8 +216,9 @@ static enum status prove_pages(struct store_env *env) {
     if (status != STATUS_OK)
         return status;
     const uint8_t *map = store__env_map(&reader);
+    size_t len = store__env_file_len(env);
     if (map)
-        status = store__pages_prove(bytes_of(map, store__env_file_len(env)), NULL, NULL, &proof);
+        status = len > 0 ? store__pages_prove(bytes_of(map, len), NULL, NULL, &proof) : STATUS_IO;
     store__reader_close(&reader);
     store__env_drop_pages(env);
     return status;

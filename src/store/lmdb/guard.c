@@ -39,6 +39,8 @@ static enum status open_pages(struct store_guard *guard, struct store_reader *re
         return STATUS_OK;
     /* The file may have blocks beyond the map. */
     size_t len = least(store__env_file_len(guard->env), guard->page_count * guard->env->page_bytes);
+    if (len == 0)
+        return STATUS_IO;
     return store__pages_open_at(bytes_of(guard->map, len), mdb_txn_id(reader->txn), ret_pages);
 }
 
