@@ -54,6 +54,9 @@ struct store_env_options {
     bool is_draft;  /* nobody relies on it before store__env_settle(): commits do not wait for the
                        disk, which writes meanwhile */
     bool is_known;  /* store__env_is_known(): only meta pages and free pages are checked */
+    /* The repair of this file costs the node its identity, so an I/O error never counts as
+     * corruption. The device may only be unreachable. */
+    bool holds_identity;
     /* Receives each record in key order and says whether it is intact. NULL: nobody checks them. */
     store_proof_visit *visit;
     void *context;
