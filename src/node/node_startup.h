@@ -48,6 +48,7 @@ struct node_directory {
     uint64_t fingerprint; /* of member/; 0: it has no data */
     bool has_stores;
     bool has_aside;
+    bool has_unfinished_aside;
     bool has_unfinished_restore;
     /* The log is read only for a one-time flag or a conversion. Otherwise these are zero. */
     uint64_t last_index; /* 0: blank; UINT64_MAX: unreadable */

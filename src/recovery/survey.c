@@ -150,8 +150,11 @@ unsigned recovery_newest_aside(const char *directory) {
 enum status recovery_survey(const char *directory, const char *wal_dir, unsigned flags,
                             struct node_directory *ret_found, struct failure *failure) {
     char path[PATH_MAX];
+    unsigned last_aside = list(directory).last_aside;
+    (void)snprintf(path, sizeof path, "aside-%u.part", last_aside);
     struct node_directory d = {.has_stores = recovery__has(directory, "log"),
-                               .has_aside = list(directory).last_aside > 0};
+                               .has_aside = last_aside > 0,
+                               .has_unfinished_aside = recovery__has(directory, path)};
     d.fingerprint = recovery__fingerprint(directory);
     if (d.fingerprint == 0 && errno != ENOENT && errno != ENOTDIR)
         return FAILURE(failure, STATUS_IO, "%s/" RECOVERY_ETCD_DATABASE ": %s", directory,
