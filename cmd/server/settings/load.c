@@ -18,6 +18,7 @@
 #include "os/memory.h"
 #include "rpc/server/server.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -210,6 +211,12 @@ int settings_etcd_arguments_at(int argc, char *const *argv) {
     return argc > 1 && strcmp(argv[1], "--etcd") == 0 ? 2 : is_named_etcd(argv[0]);
 }
 
+static bool has_run_before(const struct settings *s) {
+    char path[sizeof s->data_dir + sizeof "/log"];
+    snprintf(path, sizeof path, "%s/log", s->data_dir);
+    return access(path, F_OK) == 0 || errno != ENOENT;
+}
+
 bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
                    int *ret_exit_status) {
     char host_name[HOST_NAME_CAPACITY] = "";
@@ -241,15 +248,18 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
               "use GOSSIP_KEY or GOSSIP_KEY_FILE; likewise for --cluster-key, --backup-key, "
               "--initial-root-password and PEM text\n",
               stderr);
-    if (status == STATUS_OK && has_settings)
+    *ret_exit_status = SERVER_EXIT_SETTINGS;
+    if (status == STATUS_OK && has_settings) {
         status = settings__read_key_file(ret_settings, error);
+        if (status != STATUS_OK && request == SETTINGS_RUN && has_run_before(ret_settings))
+            *ret_exit_status = SERVER_EXIT_PASSING; /* after a reboot, the file may arrive late */
+    }
     if (status == STATUS_OK && has_settings)
         status = protections_check_key(ret_settings, error);
     if (status == STATUS_OK && has_settings)
         status = settings__check_backup(ret_settings, request == SETTINGS_CHECK, error);
     if (status != STATUS_OK) {
         print_error(is_etcd ? "phalanx-etcd" : PROGRAM, error);
-        *ret_exit_status = SERVER_EXIT_SETTINGS;
         return false;
     }
     *ret_exit_status = SERVER_EXIT_STOPPED;
