@@ -54,13 +54,19 @@ enum status lifecycle__configuration(struct lifecycle *l, const struct raft_conf
                                      (struct bootstrap_event){.kind = BOOTSTRAP_EVENT_COMMITTED});
 }
 
-/* This node was removed if its own log lists it as a member and a later configuration does not. */
+/* The entry that adds a new learner may have been lost with its leader, before it was committed.
+ * The next leader then adds the node again. */
+static bool was_admitted(const struct lifecycle *l, const struct raft_configuration *newest) {
+    const struct raft_member *self = raft_configuration_find(newest, l->self);
+    return self && (l->status.has_been_member || self->rights != RAFT_LEARNER);
+}
+
+/* This node was removed if it was admitted, and a later configuration does not list it. */
 void lifecycle__outside(struct lifecycle *l, raft_index index,
                         const struct raft_configuration *newest) {
-    bool is_removed =
-        l->status.outside_index == 0
-            ? newest && newest->index < index && raft_configuration_find(newest, l->self)
-            : l->config.is_etcd && index >= l->status.outside_index;
+    bool is_removed = l->status.outside_index == 0
+                          ? newest && newest->index < index && was_admitted(l, newest)
+                          : l->config.is_etcd && index >= l->status.outside_index;
     if (is_removed)
         leave(l, index);
 }

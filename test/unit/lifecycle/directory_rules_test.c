@@ -304,6 +304,16 @@ static void only_a_newer_configuration_of_a_peer_removes_the_node(void **state) 
     assert_true(leaves_at(LIFECYCLE_EVENT_OUTSIDE, 6, NULL));
 }
 
+static void a_learner_whose_admission_was_never_committed_is_not_removed(void **state) {
+    (void)state;
+    given_member("lnnn");
+    node.notes[LIFECYCLE_NOTE_MEMBER].len = 0;
+    start();
+    assert_false(leaves_at(LIFECYCLE_EVENT_OUTSIDE, 6, &node.members));
+    apply(members_of("lnnn", 7), members_of("lnnn", 7));
+    assert_true(leaves_at(LIFECYCLE_EVENT_OUTSIDE, 8, &node.members));
+}
+
 static void a_removed_node_gives_up_its_data_only_after_all_steps_of_etcds_runbook(void **state) {
     (void)state;
     bool *const steps[] = {&node.config.is_etcd, &node.config.joins_existing, &node.config.is_alone,
@@ -430,6 +440,7 @@ int main(void) {
         TEST(a_bootstrap_is_reset_only_before_the_first_commit),
         TEST(a_full_disk_delays_promises_and_the_replica),
         TEST(only_a_newer_configuration_of_a_peer_removes_the_node),
+        TEST(a_learner_whose_admission_was_never_committed_is_not_removed),
         TEST(a_removed_node_gives_up_its_data_only_after_all_steps_of_etcds_runbook),
         TEST(new_names_mean_another_cluster_only_if_most_are_unknown),
         TEST(a_graver_reason_to_stop_replaces_an_earlier_one),
