@@ -6,6 +6,7 @@
 #   scripts/chaos.sh --driver lossy [...]                with loss, limited bandwidth, large values
 #   scripts/chaos.sh --driver mixed [...]                lossy, and some run PHALANX_PREVIOUS
 #   scripts/chaos.sh --driver local [...]                five processes on this machine
+#   scripts/chaos.sh --driver harmless [...]             overlapping faults that damage no data
 #
 # In each round clients write and read through all nodes while one machine, and
 # then two at once, are stopped or killed and started again. On the emulated
@@ -15,6 +16,10 @@
 # through every other, and everything that any client saw is checked for being
 # one order of operations (linearizability). The last line has the counts; the
 # exit status is 0 only if nothing was wrong.
+#
+# With harmless faults, a round overlaps restarts, kills, pauses, cut links, slow
+# disks, and outages of DNS and the bucket for --seconds N. The cluster must then
+# recover without an operator. --seeds N runs so many seeds, --jobs N at a time.
 #
 # ADDR is one node, such as [fdaa::1]:9000; the others are asked of it. For
 # Fly.io this runs inside the private network, as over its WireGuard, with `fly`
@@ -29,9 +34,11 @@ case ${1:-} in
     "" | -h | --help) sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p;}' "${BASH_SOURCE[0]}"; exit 2 ;;
 esac
 bin=$root/build/bin
-[ -z "${PHALANX_SERVER:-}" ] || bin=$(dirname "$PHALANX_SERVER")
-[ -x "$bin/phalanx-history" ] || {
-    echo "chaos: there is no $bin/phalanx-history; run 'make build' first" >&2
+beside=$(dirname "${PHALANX_SERVER:-$bin/phalanx-server}")
+[ ! -x "$beside/phalanx-history" ] || bin=$beside # the release archive has no test tools
+export PHALANX_HISTORY=${PHALANX_HISTORY:-$bin/phalanx-history}
+[ -x "$PHALANX_HISTORY" ] || {
+    echo "chaos: there is no $PHALANX_HISTORY; run 'make build' first" >&2
     exit 1
 }
 /usr/bin/python3 -c 'import grpc, google.protobuf' 2>/dev/null || {
