@@ -94,6 +94,8 @@ static void start(struct backup_transfer *t, const struct backup_request *reques
     curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, request->method);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
+    if (request->is_retry) /* libcurl also caches a failed look-up, for 30 s */
+        curl_easy_setopt(curl, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
     if (*http->ca_file)
         curl_easy_setopt(curl, CURLOPT_CAINFO, http->ca_file);
     if (request->skips_proxy)

@@ -24,6 +24,10 @@
 #define STALL_MS 500U
 #define PUT_STALL_MS 5000U
 
+/* A retry may stall for this much longer than the request has taken so far. So the limit doubles
+ * until it suits a slow store, and a short outage causes only a short wait. */
+#define RETRY_STALL_MS 4000U
+
 struct download {
     char name[BACKUP_NAME_BYTES];
     struct backup_transfer *transfer;
@@ -44,11 +48,16 @@ struct request {
     const char *method;
     struct bytes body;
     struct backup_buffer *response;
+    uint64_t began_at_ms;
     bool is_retry;
     bool is_throttled; /* the last attempt was a PUT that got HTTP 429 */
 };
 
 /* ---- One request --------------------------------------------------------------------------- */
+
+static uint64_t stall_limit_ms(const struct request *request, uint64_t first_ms) {
+    return request->is_retry ? clock_ms() - request->began_at_ms + RETRY_STALL_MS : first_ms;
+}
 
 static enum status perform(struct s3 *s3, const struct request *request,
                            struct backup_response *response) {
@@ -64,7 +73,7 @@ static enum status perform(struct s3 *s3, const struct request *request,
                                   .url = s3->url,
                                   .shown_url = bucket->url,
                                   .is_retry = request->is_retry,
-                                  .stall_ms = request->is_retry ? 0 : stall_ms,
+                                  .stall_ms = stall_limit_ms(request, stall_ms),
                                   .body = request->body};
     for (size_t i = 0; i < sizeof of_puts / sizeof *of_puts && request->body.len > 0; i++)
         if (*of_puts[i].value)
@@ -87,7 +96,7 @@ static enum status attempt(struct s3 *s3, struct request *request) {
     struct backup_response response = {.body = request->response};
     struct backup_s3_document error = {0};
     enum status status = backup__refresh(&s3->session, s3->http, s3->bucket.region,
-                                         request->is_retry ? 0 : STALL_MS, failure);
+                                         stall_limit_ms(request, STALL_MS), failure);
     if (status == STATUS_OK)
         status = perform(s3, request, &response);
     request->is_retry = true;
@@ -115,6 +124,7 @@ static enum status send_request(struct s3 *s3, struct request *request) {
     unsigned attempts = s3->storage.is_impatient ? IMPATIENT_ATTEMPTS : ATTEMPTS;
     if (s3->storage.is_urgent)
         attempts = 1;
+    request->began_at_ms = clock_ms();
     enum status status = attempt(s3, request);
     for (unsigned i = 0;
          i < attempts - 1 && status == STATUS_UNAVAILABLE && !s3->storage.is_cancelled; i++) {
