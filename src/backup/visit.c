@@ -65,7 +65,9 @@ static enum status read_seals(struct backup_archive *a, const struct node_visit 
                               struct backup_survey *survey) {
     enum status status = backup__list_seals(a, visit->cluster_id);
     *add_cluster(a, survey) = backup_describe(a, visit->cluster_id);
-    if (status != STATUS_OK || visit->source.seal == 0)
+    /* A starting node must learn of its own seal before its hold ends. */
+    bool is_decided = !visit->writes_heartbeat && a->clusters[0].seal != 0;
+    if (status != STATUS_OK || visit->source.seal == 0 || is_decided)
         return status;
     status = backup__list_seals(a, visit->source.cluster_id);
     *add_cluster(a, survey) = backup_describe(a, visit->source.cluster_id);

@@ -88,6 +88,7 @@ struct lifecycle_check {
     bool leads;
     bool has_visited; /* with or without success */
     bool is_held;
+    bool needs_preview; /* no visit has looked for a seal since the hold began */
     uint64_t held_at_ms;
     uint64_t beat_at_ms;          /* the last visit that wrote a heartbeat */
     uint64_t watch_until_at_ms;   /* until then, a seal may still follow the last gap */

@@ -42,6 +42,7 @@ enum node_writes lifecycle_writes(const struct lifecycle *l, uint64_t now_ms) {
 
 static void hold(struct lifecycle *l, uint64_t now_ms) {
     l->backup->check.is_held = l->config.has_backup;
+    l->backup->check.needs_preview = !knows_seal(l);
     l->backup->check.held_at_ms = now_ms;
     l->backup->archive.due_at_ms = 0;
 }
@@ -188,6 +189,10 @@ static bool has_gap_at(const struct lifecycle *l, uint64_t at_ms) {
 
 void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit) {
     const struct lifecycle_check *c = &l->backup->check;
+    if (c->needs_preview) {
+        visit->scope = NODE_SCOPE_SEALS;
+        return;
+    }
     bool is_checking = c->is_held || l->status.lineage.is_unchecked || c->objection.rank != 0 ||
                        lifecycle__note(l, LIFECYCLE_NOTE_SERVED).len > 0 ||
                        l->outvoted_at_ms != 0 || !(lifecycle__is_running(l) || knows_seal(l));
@@ -265,9 +270,23 @@ static void take_fence(struct lifecycle *l, const struct lifecycle_survey *surve
         lifecycle__clear_note(l, LIFECYCLE_NOTE_SERVED);
 }
 
+/* A hold begins with a visit that only reads, because a slow PUT could outlast the hold. That visit
+ * can find a seal. Only a read after the heartbeat proves that there is none. */
+static void take_preview(struct lifecycle *l, const struct lifecycle_survey *survey) {
+    const struct lifecycle_fence fence = find_fence(l, survey);
+    l->backup->check.needs_preview = false;
+    l->backup->archive.due_at_ms = 0;
+    if (fence.seal.rank != 0 || fence.is_overruled)
+        take_fence(l, survey, false, false);
+}
+
 void lifecycle__take_check(struct lifecycle *l, const struct lifecycle_survey *survey) {
     struct lifecycle_check *c = &l->backup->check;
     struct lifecycle_archive *a = &l->backup->archive;
+    if (c->needs_preview && a->began_at_ms >= c->held_at_ms) {
+        take_preview(l, survey);
+        return;
+    }
     bool is_whole = !survey->problem && a->visit.scope == NODE_SCOPE_ALL;
     bool is_current = !survey->problem && a->visit.scope != NODE_SCOPE_NOTHING &&
                       (a->began_at_ms >= c->held_at_ms || PLANTED(visit_before_pause_counts));

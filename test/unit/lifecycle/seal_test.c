@@ -44,6 +44,23 @@ static void a_start_writes_a_heartbeat_and_waits_a_bounded_time_for_the_check(vo
     assert_int_equal(lifecycle_writes(node.l, node.now_ms + LONG_MS), NODE_WRITES_CHECKING);
 }
 
+static void a_hold_reads_before_it_writes_and_ends_only_after_both(void **unused) {
+    (void)unused;
+    for (uint64_t seal = 0; seal < 2; seal++) {
+        given_archived_member();
+        node.archive[0].seal = seal;
+        node.is_archive_slow = true;
+        start();
+        assert_true(!node.visit.writes_heartbeat && node.visit.scope == NODE_SCOPE_SEALS);
+        node.is_archive_slow = false;
+        visit(&node.visit);
+        node.is_archive_slow = true;
+        elapse(RETRY_MS);
+        assert_int_equal(writes(), seal ? NODE_WRITES_SEALED : NODE_WRITES_CHECKING);
+        assert_true(seal || node.visit.writes_heartbeat);
+    }
+}
+
 static void a_cluster_that_was_recovered_from_a_sealed_one_outlives_it(void **unused) {
     (void)unused;
     const uint8_t source[25] = {LOST};
@@ -266,6 +283,7 @@ int main(void) {
         TEST(a_sealed_cluster_stays_sealed_until_the_archive_says_otherwise),
         TEST(a_start_writes_a_heartbeat_and_waits_a_bounded_time_for_the_check),
         TEST(a_cluster_that_was_recovered_from_a_sealed_one_outlives_it),
+        TEST(a_hold_reads_before_it_writes_and_ends_only_after_both),
         TEST(a_later_restore_seals_too),
         TEST(a_seal_is_reported_only_once_it_is_durable),
         TEST(a_restore_gives_way_to_an_objection_unless_it_has_served),
