@@ -9,7 +9,7 @@ set -euo pipefail
 common='src/base/*.h src/node/*.h src/os/*.h'
 
 # The layers of src/rpc. Each may include itself and those before it.
-rpc_transport="$common src/admission/*.h src/pki/pem.h src/pki/describe.h src/raft/raft.h src/rpc/rpc.h src/rpc/transport/*.h"
+rpc_transport="$common src/resolver/resolver.h src/admission/*.h src/pki/pem.h src/pki/describe.h src/raft/raft.h src/rpc/rpc.h src/rpc/transport/*.h"
 rpc_codec="$rpc_transport src/kv/kv.h src/kv/inspect.h src/rpc/codec/*.h"
 rpc_client="$rpc_codec src/rpc/client/*.h"
 rpc_server="$rpc_client src/kv/pin.h src/watch/watch.h src/auth/auth.h src/rpc/nodes.h src/rpc/server/*.h"
@@ -22,7 +22,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/kv/load.h src/store/defragment.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h src/recovery/etcd_check.h
     src/backup/archive.h src/backup/changes.h src/backup/times.h src/backup/uploader.h
     src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
-    src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h
+    src/resolver/resolver.h src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/live_keys.h src/peers/proof.h src/peers/common_format.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
@@ -52,7 +52,8 @@ own    | src/replica/**       | $common src/raft/raft.h src/kv/kv.h src/kv/pin.h
 own    | src/watch/**         | $common src/kv/kv.h src/watch/**      | watches know the ground floor and the data model
 own    | src/store/**         | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/memtable.h src/store/** | the stores know what they write
 own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | bootstrap knows the ground floor and the raft door
-own    | src/gossip/**        | $common src/gossip/**                 | gossip knows the ground floor and itself
+own    | src/resolver/**      | $common src/resolver/**               | the resolver knows no caller
+own    | src/gossip/**        | $common src/resolver/resolver.h src/gossip/** | gossip knows the ground floor and the resolver
 own    | src/pki/**           | $common src/gossip/gossip.h src/pki/** | certificates and keys know no connection
 own    | src/admission/**     | src/base/*.h src/node/*.h src/admission/** | admission knows no path that asks it
 own    | src/lifecycle/**     | src/base/*.h src/node/node_lineage.h src/node/node_conversion.h src/node/node_source.h src/node/node_startup.h src/os/exit_status.h src/raft/raft.h src/raft/tolerance.h src/bootstrap/bootstrap.h src/lifecycle/** | the lifecycle decides, and its caller acts
@@ -69,7 +70,7 @@ own    | src/rpc/services.c   | src/rpc/**                            | it lists
 own    | src/rpc/*.h          | $common src/raft/raft.h src/rpc/rpc.h | public headers include no private ones
 own    | src/gateway/**       | $common $rpc src/admission/*.h src/rpc/server/codec_json.h src/rpc/server/in_process.h src/health/health.h src/gateway/** | the gateway speaks to rpc alone
 own    | src/runtime/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/write_*.h src/watch/watch.h src/store/store.h src/runtime/** | the threads serve the replica and the stores
-own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/replica/start_inquiry.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
+own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/replica/start_inquiry.h src/store/store.h $rpc src/gossip/*.h src/resolver/resolver.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
 own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
 own    | src/members/placement.* src/members/placement_cost.* src/members/distance.* src/members/coverage.* | $common src/raft/raft.h src/members/coverage.h src/members/distance.h src/members/placement*.h | likewise where the leader should be
 own    | src/members/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/members/** | the members are changed through the replica
@@ -133,7 +134,7 @@ only   | json-c/**            | src/backup/credentials.c src/auth/claims.c cmd/p
 only   | yaml.h               | cmd/server/settings/etcd/file.c cmd/server/settings/etcd/stored_members.c | only etcd's settings are YAML or JSON
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
 only   | sodium.h             | src/backup/sigv4.c src/pki/cluster_key.c src/backup/format.c src/backup/s3.c src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/*.c src/node/*_key.c src/base/sha256.c cmd/phalanx/output/encoding.c | sealing, signing, hashing and encoding are done in one file each
-only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file
+only   | ares.h               | src/resolver/lookup.c                 | name servers are asked in one file
 only   | llhttp.h             | src/gateway/http1.c                   | HTTP/1.1 is parsed in one file
 only   | nghttp2/**           | src/gateway/session.h                 | nghttp2 stays in the gateway
 only   | wslay/**             | src/gateway/websocket.c               | WebSocket is spoken in one file

@@ -1,1 +1,1 @@
-phalanx_room(gossip ROOMS ground PRIVATE cares sodium)
+phalanx_room(gossip ROOMS resolver ground PRIVATE sodium)

@@ -17,10 +17,9 @@
 #define DNS_NAMES_MAX ((size_t)17)
 #define DNS_ADDRESSES_MAX ((size_t)64)
 
-/* The wait between two rounds of look-ups. A round takes DNS_ROUND_MS_MAX at most. */
+/* The wait between two rounds of look-ups. */
 #define DNS_WAIT_MS_MIN 500
 #define DNS_WAIT_MS_MAX 10000
-#define DNS_ROUND_MS_MAX 8000
 
 struct dns_name {
     char host[ADDRESS_BYTES_MAX]; /* a name, or an address as text, which needs no look-up */

@@ -3,6 +3,7 @@
  * the answer's time on CLOCK_MONOTONIC, in nanoseconds.
  *
  *   first_answer put|get HOST PORT phalanx|etcd */
+#include "resolver/resolver.h"
 #include "rpc/client/client.h"
 
 #include <arpa/inet.h>
@@ -74,6 +75,7 @@ static bool ask_until_answered(const char *address, const char *method) {
     struct rpc_client *client;
     bool is_answered = false;
     CHECK(rpc_queue_new(&queue) == STATUS_OK);
+    (void)resolver_refresh(address, RESOLVER_LOOKUP_MS_MAX); /* calls report a failure */
     CHECK(rpc_client_new_on(queue, address, &client) == STATUS_OK);
     for (int tries = 0; tries < WAIT_MS / TRY_PAUSE_MS && !is_answered; tries++) {
         if (tries > 0)

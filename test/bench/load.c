@@ -11,6 +11,7 @@
 #include "base/mix.h"
 #include "histogram.h"
 #include "load_options.h"
+#include "resolver/resolver.h"
 #include "rpc/client/client.h"
 #include "schedule.h"
 
@@ -388,6 +389,7 @@ static void open_clients(struct load *load) {
     CHECK(rpc_queue_new(&load->queue) == STATUS_OK);
     for (uint64_t i = 0; i < options->connections; i++) {
         address_of(options->addresses, i, address, sizeof address);
+        (void)resolver_refresh(address, RESOLVER_LOOKUP_MS_MAX); /* calls report a failure */
         if (rpc_client_new_on(load->queue, address, &load->clients[i]) != STATUS_OK)
             options_usage("-addr: host:port[,host:port...]");
         rpc_client_set_credentials(load->clients[i], load->credentials);

@@ -8,6 +8,7 @@
  * By etcd's API, so that every server that has it can be asked. Watchers share streams, and streams
  * share connections, as those of etcd's own clients do. */
 #include "histogram.h"
+#include "resolver/resolver.h"
 #include "rpc/client/client.h"
 #include "rpc/transport/grpc_release.h"
 
@@ -259,6 +260,7 @@ int main(int argc, char **argv) {
     rpc_init();
     gather(&crowd, argv[1], watchers, share_key ? 1 : watchers);
     CHECK(rpc_queue_new(&writer.queue) == STATUS_OK);
+    (void)resolver_refresh(argv[1], RESOLVER_LOOKUP_MS_MAX); /* calls report a failure */
     CHECK(rpc_client_new_on(writer.queue, argv[1], &writer.client) == STATUS_OK);
     struct histogram latencies =
         share_key ? put_for_all(&crowd, &writer, puts) : put_for_each(&crowd, &writer, puts);

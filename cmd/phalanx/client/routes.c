@@ -59,7 +59,7 @@ static bool has_same(const struct cli_routes *routes, const struct cli_lookup *l
     return lookup->count == routes->count;
 }
 
-/* A name with one address, or none, is left to gRPC, which also explains a failure. */
+/* A name with one address, or none, is left to the client, which also explains a failure. */
 static void refresh(struct cli_routes *routes, uint64_t timeout_ms) {
     struct cli_lookup lookup;
     if (!routes->is_stale || clock_ms() < routes->lookup_at_ms)

@@ -1,5 +1,6 @@
 /* Channels and queues: calls that start, and completions that come back. */
 #include "os/clock.h"
+#include "resolver/resolver.h"
 #include "rpc/client/client_internal.h"
 #include "rpc/transport/channel.h"
 #include "rpc/transport/credentials.h"
@@ -36,6 +37,7 @@ static void open_channel(struct rpc_client *client) {
     };
     if (client->channel != NULL)
         grpc_channel_destroy(client->channel);
+    client->lookup_version = resolver_refresh(client->address, 0);
     client->channel = rpc__channel_new(client->address, client->credentials, &config);
     client->opened_at_ms = clock_ms();
 }
@@ -112,7 +114,10 @@ void rpc_client_free(struct rpc_client *client) {
 
 void rpc_client_set_credentials(struct rpc_client *client, struct rpc_credentials *credentials) {
     uint64_t generation = rpc__credentials_generation(credentials);
-    if (credentials == client->credentials && generation == client->generation)
+    bool has_moved =
+        client->route[0] == '\0' &&
+        rpc__channel_is_outdated(client->channel, client->address, client->lookup_version);
+    if (credentials == client->credentials && generation == client->generation && !has_moved)
         return;
     client->credentials = credentials;
     client->generation = generation;

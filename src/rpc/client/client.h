@@ -36,8 +36,8 @@ MUST_USE enum status rpc_client_new(const char *address, struct rpc_client **ret
 void rpc_client_free(struct rpc_client *client);
 
 /* Uses TLS from the next call on; NULL, as at first: plaintext. Borrows the credentials. Renewed
- * files take effect when this is called again, which blocking calls do by themselves. Not while
- * another thread starts a call. */
+ * files and new IP addresses of the host name take effect when this is called again, which blocking
+ * calls do by themselves. Not while another thread starts a call. */
 void rpc_client_set_credentials(struct rpc_client *client, struct rpc_credentials *credentials);
 
 /* Connects to `route`, an ip:port, in place of resolving the address. TLS still verifies the

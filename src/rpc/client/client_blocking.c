@@ -1,4 +1,5 @@
 /* One call at a time: connect, start it, and wait for its completion. */
+#include "resolver/resolver.h"
 #include "rpc/client/client_internal.h"
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_cluster.h"
@@ -13,6 +14,11 @@
 
 /* Tag of a watched connection. */
 static char watch_tag;
+
+static uint64_t left_until(gpr_timespec deadline) {
+    int64_t left_ms = gpr_time_to_millis(gpr_time_sub(deadline, gpr_now(GPR_CLOCK_MONOTONIC)));
+    return left_ms < 0 ? 0 : (uint64_t)left_ms;
+}
 
 /* Wait for another state than this one, at most until the deadline. */
 static grpc_connectivity_state
@@ -54,6 +60,9 @@ static void explain(struct rpc_client *client, struct rpc_outcome *ret_outcome) 
  * again and again without a pause. */
 static grpc_connectivity_state connect_until(struct rpc_client *client, gpr_timespec deadline,
                                              bool is_patient) {
+    if (client->route[0] == '\0' &&
+        grpc_channel_check_connectivity_state(client->channel, 0) != GRPC_CHANNEL_READY)
+        (void)resolver_refresh(client->address, left_until(deadline)); /* the next line uses it */
     rpc_client_set_credentials(client, client->credentials);
     grpc_connectivity_state state = grpc_channel_check_connectivity_state(client->channel, 1);
     if (state == GRPC_CHANNEL_IDLE)
@@ -94,11 +103,6 @@ bool rpc_client_connects(struct rpc_client *client, uint64_t timeout_ms) {
 }
 
 /* ---- Calls --------------------------------------------------------------------------------- */
-
-static uint64_t left_until(gpr_timespec deadline) {
-    int64_t left_ms = gpr_time_to_millis(gpr_time_sub(deadline, gpr_now(GPR_CLOCK_MONOTONIC)));
-    return left_ms < 0 ? 0 : (uint64_t)left_ms;
-}
 
 static void outcome_unsent(struct rpc_outcome *ret_outcome, enum status status) {
     rpc__outcome_set(ret_outcome, RPC_RESOURCE_EXHAUSTED, true, status_text(status));

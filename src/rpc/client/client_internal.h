@@ -44,7 +44,8 @@ struct rpc_client {
     char address[ADDRESS_BYTES_MAX];
     char route[ADDRESS_BYTES_MAX]; /* empty: none */
     struct rpc_credentials *credentials;
-    uint64_t generation; /* the credentials' generation when the channel was created */
+    uint64_t generation;     /* the credentials' generation when the channel was created */
+    uint64_t lookup_version; /* likewise, of the address */
     grpc_channel *channel;
     uint64_t opened_at_ms; /* when the channel was created */
     bool has_watched;

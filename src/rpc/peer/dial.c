@@ -1,6 +1,7 @@
 /* Links that we dial: one at a time, opened again and again. */
 #include "os/clock.h"
 #include "os/logger.h"
+#include "resolver/resolver.h"
 #include "rpc/peer/link.h"
 #include "rpc/transport/channel.h"
 #include "rpc/transport/congestion.h"
@@ -44,6 +45,7 @@ struct rpc_dial {
     uint64_t generation;                 /* of those, when it was made */
     grpc_channel *channel;
     char channel_address[ADDRESS_BYTES_MAX];
+    uint64_t lookup_version;              /* of that address, when the channel was made */
     struct rpc_link *link;                /* NULL: pausing */
     struct rpc_link *retired;             /* may be NULL */
     struct rpc__server_validity validity; /* of `link` */
@@ -80,18 +82,24 @@ struct rpc_dial_problem rpc_dial_problem(struct rpc_dial *dial) {
     return problem;
 }
 
-/* Of a link that never came up. Logs each change of the reason. */
+/* Logs each change of the reason. */
+static void report(struct rpc_dial *dial, const char *address, const char *reason,
+                   bool is_refusal) {
+    struct rpc_dial_problem problem = {.is_refusal = is_refusal};
+    snprintf(problem.text, sizeof problem.text, "%.200s: %.300s", address, reason);
+    if (strcmp(problem.text, dial->problem.text) != 0)
+        LOG_LINE(is_refusal ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "cannot connect to a peer",
+                 log_text("address", address), log_text("reason", reason), LOG_END);
+    set_problem(dial, &problem);
+}
+
+/* Of a link that never came up. */
 static void note_end(struct rpc_dial *dial, const struct rpc_link *link) {
-    struct rpc_dial_problem problem;
     char reason[RPC_PROBLEM_BYTES_MAX];
     if (link->end.code == GRPC_STATUS_OK || link->end.code == GRPC_STATUS_CANCELLED)
         return;
-    problem.is_refusal = rpc__connect_problem(&link->end, dial->credentials != NULL, reason);
-    snprintf(problem.text, sizeof problem.text, "%.200s: %.300s", link->dialled, reason);
-    if (strcmp(problem.text, dial->problem.text) != 0)
-        LOG_LINE(problem.is_refusal ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "cannot connect to a peer",
-                 log_text("address", link->dialled), log_text("reason", reason), LOG_END);
-    set_problem(dial, &problem);
+    bool is_refusal = rpc__connect_problem(&link->end, dial->credentials != NULL, reason);
+    report(dial, link->dialled, reason, is_refusal);
 }
 
 /* ---- Opening ------------------------------------------------------------------------------- */
@@ -173,6 +181,7 @@ void rpc__dial_over(struct rpc_link *link) {
 static void move(struct rpc_dial *dial, const char *address) {
     grpc_channel *old = dial->channel;
     dial->generation = rpc__credentials_generation(dial->credentials);
+    dial->lookup_version = resolver_refresh(address, 0);
     dial->channel = rpc__channel_new(address, dial->credentials, &dial->config);
     snprintf(dial->channel_address, sizeof dial->channel_address, "%s", address);
     if (old != NULL)
@@ -231,10 +240,17 @@ static void on_timer(struct rpc__timer *timer) {
         rpc__timer_set(dial->queue, timer, CREDENTIALS_MS);
         return;
     }
-    if (rpc__credentials_generation(dial->credentials) != dial->generation) {
+    if (rpc__credentials_generation(dial->credentials) != dial->generation ||
+        rpc__channel_is_outdated(dial->channel, dial->channel_address, dial->lookup_version)) {
         char address[ADDRESS_BYTES_MAX];
         memcpy(address, dial->channel_address, sizeof address);
         move(dial, address);
+        return;
+    }
+    if (dial->link == NULL && !rpc__address_is_resolved(dial->channel_address)) {
+        if (dial->lookup_version != 0)
+            report(dial, dial->channel_address, RPC__LOOKUP_FAILED, false);
+        rpc__timer_set(dial->queue, timer, dial->lookup_version != 0 ? PAUSE_MS_MAX : PAUSE_MS_MIN);
         return;
     }
     if (dial->link == NULL) {

@@ -1,4 +1,5 @@
 /* RaftService.InstallSnapshot, sent: message by message, by a thread that may wait. */
+#include "resolver/resolver.h"
 #include "rpc/peer/codec_install.h"
 #include "rpc/transport/buffer.h"
 #include "rpc/transport/channel.h"
@@ -20,6 +21,9 @@
 #define INSTALLED_BYTES_PER_MS (4 * KIB)
 
 #define KEEPALIVE_MS 10000
+
+/* For a name that no link has resolved yet. After a slower lookup, the next upload succeeds. */
+#define LOOKUP_WAIT_MS 200
 
 struct rpc_upload {
     grpc_completion_queue *completions;
@@ -124,6 +128,9 @@ enum status rpc_upload_new(const struct rpc_upload_config *config, struct rpc_up
     };
     if (!rpc__address_is_valid(config->address))
         return STATUS_INVALID;
+    (void)resolver_refresh(config->address, LOOKUP_WAIT_MS); /* the channel is never replaced */
+    if (!rpc__address_is_resolved(config->address))
+        return STATUS_UNAVAILABLE;
     struct rpc_upload *upload = calloc(1, sizeof *upload);
     if (upload == NULL)
         return STATUS_NO_MEMORY;

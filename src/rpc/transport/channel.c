@@ -3,6 +3,7 @@
 #include "base/address.h"
 #include "base/bounds.h"
 #include "base/check.h"
+#include "resolver/resolver.h"
 #include "rpc/transport/credentials.h"
 #include "rpc/transport/grpc_release.h"
 #include "rpc/transport/protocol.h"
@@ -24,6 +25,12 @@ bool rpc__address_is_valid(const char *address) {
            (parts.has_brackets || (parts.host[0] != '\0' && !strpbrk(parts.host, "/%")));
 }
 
+bool rpc__address_is_resolved(const char *address) {
+    struct resolver_result found;
+    resolver_get(address, &found);
+    return found.count > 0 || !resolver_is_name(address);
+}
+
 /* "dns:///host:port" or "unix:PATH", escaped. The scheme is spelled out so that no host name is
  * taken for one. */
 static void target_of(const char *address, char *ret_target) {
@@ -36,6 +43,25 @@ static void target_of(const char *address, char *ret_target) {
             *end++ = *c;
     }
     *end = '\0';
+}
+
+#define TARGET_BYTES (RESOLVER_IPS_MAX * (INET6_ADDRSTRLEN + sizeof "ipv6:%5B%5D:65535"))
+_Static_assert(TARGET_BYTES >= 3 * ADDRESS_BYTES_MAX + sizeof "dns:///", "an escaped address fits");
+
+/* gRPC takes a list of only one family, so a mixed list has its IPv4 addresses mapped to IPv6. */
+static void target_of_ips(const struct resolver_result *found, uint16_t port, char *ret_target) {
+    bool has_ipv6 = false;
+    for (size_t i = 0; i < found->count; i++)
+        has_ipv6 |= strchr(found->ips[i], ':') != NULL;
+    char *end = stpcpy(ret_target, has_ipv6 ? "ipv6:" : "ipv4:");
+    for (size_t i = 0; i < found->count; i++) {
+        const char *ip = found->ips[i];
+        end = stpcpy(end, i > 0 ? "," : "");
+        if (has_ipv6)
+            end += sprintf(end, "%%5B%s%s%%5D:%u", strchr(ip, ':') ? "" : "::ffff:", ip, port);
+        else
+            end += sprintf(end, "%s:%u", ip, port);
+    }
 }
 
 /* ---- Channels ------------------------------------------------------------------------------ */
@@ -53,6 +79,19 @@ static uint64_t ping_timeout_ms(const struct rpc__channel_config *config) {
     if (config->ping_timeout_ms != 0)
         return config->ping_timeout_ms;
     return config->has_fixed_window ? config->keepalive_timeout_ms : 60000;
+}
+
+/* Every unary call on this channel fails at once, with the reason. */
+static grpc_channel *unresolved_channel_new(const char *failure) {
+    char detail[256];
+    snprintf(detail, sizeof detail, RPC__NEVER_SENT ": " RPC__LOOKUP_FAILED " (%s)", failure);
+    return grpc_lame_client_channel_create("", GRPC_STATUS_UNAVAILABLE, detail);
+}
+
+bool rpc__channel_is_outdated(grpc_channel *channel, const char *address, uint64_t version) {
+    grpc_connectivity_state state = grpc_channel_check_connectivity_state(channel, 0);
+    return state != GRPC_CHANNEL_READY && resolver_refresh(address, 0) != version &&
+           state != GRPC_CHANNEL_CONNECTING;
 }
 
 grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *credentials,
@@ -91,8 +130,19 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
     struct address parts = {.host = "localhost"};
     bool is_socket = address_socket_path(address) != NULL;
     CHECK(is_socket || address_split(address, &parts));
+    char target[TARGET_BYTES];
+    bool is_name = config->route == NULL && resolver_is_name(address);
+    if (is_name) {
+        struct resolver_result found;
+        resolver_get(address, &found);
+        if (found.failure)
+            return unresolved_channel_new(found.failure);
+        target_of_ips(&found, parts.port, target);
+    } else {
+        target_of(config->route != NULL ? config->route : address, target);
+    }
     const char *name = rpc__credentials_server_name(credentials);
-    if (name == NULL && (config->route != NULL || is_socket)) {
+    if (name == NULL && (config->route != NULL || is_name || is_socket)) {
         args[channel_args.num_args++] =
             text_arg(GRPC_ARG_DEFAULT_AUTHORITY, is_socket ? parts.host : address);
         name = parts.host;
@@ -101,8 +151,6 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
         name = RPC__BULK_SERVER_NAME;
     if (name != NULL && credentials != NULL)
         args[channel_args.num_args++] = text_arg(GRPC_SSL_TARGET_NAME_OVERRIDE_ARG, name);
-    char target[3 * ADDRESS_BYTES_MAX + 8];
-    target_of(config->route != NULL ? config->route : address, target);
     grpc_channel_credentials *tls = rpc__channel_credentials_new(credentials, parts.host);
     grpc_channel *channel = grpc_channel_create(target, tls, &channel_args);
     grpc_channel_credentials_release(tls);

@@ -28,10 +28,22 @@ struct rpc__channel_config {
 /* host:port or [IPv6]:port. */
 bool rpc__address_is_valid(const char *address);
 
+/* False: the host is a name for which the resolver knows no IP address now. */
+bool rpc__address_is_resolved(const char *address);
+
 /* One TCP connection of its own to a valid address. Connects when first used, and after a failure
- * again within 0.5 s. Never fails. */
+ * again within 0.5 s. Never fails. The channel keeps the IP addresses that the resolver knows now.
+ * If there are none, a unary call fails with RPC__LOOKUP_FAILED, and a stream may hang. */
 grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *credentials,
                                const struct rpc__channel_config *config);
+
+/* Whether a channel without a connection should be replaced, because its host name resolves
+ * differently now. `version` is what resolver_refresh() returned before the channel was made. */
+bool rpc__channel_is_outdated(grpc_channel *channel, const char *address, uint64_t version);
+
+/* How the core fails a call that no connection has taken, between two nodes too: never sent. */
+#define RPC__NEVER_SENT "failed to connect to all addresses"
+#define RPC__LOOKUP_FAILED "DNS look-up failed"
 
 /* What gRPC writes of a call of ours: at its opening, and at its end. */
 struct rpc__call_end {

@@ -49,12 +49,9 @@ static void read_trailing(const grpc_metadata_array *trailing, struct rpc_outcom
     }
 }
 
-/* How the core fails a call that no connection has taken, between two nodes too: never sent. */
-#define NEVER_SENT "failed to connect to all addresses"
-
 static bool was_never_sent(const struct rpc_outcome *outcome) {
     return outcome->code == RPC_UNAVAILABLE &&
-           strncmp(outcome->detail, NEVER_SENT, strlen(NEVER_SENT)) == 0;
+           strncmp(outcome->detail, RPC__NEVER_SENT, strlen(RPC__NEVER_SENT)) == 0;
 }
 
 /* The core then tells what became of the socket, such as "recvmsg:Connection reset by peer". */
@@ -95,13 +92,13 @@ static void add_denied_user(const grpc_metadata_array *trailing, struct rpc_outc
 /* Gives a refused connection one text. Releases of gRPC wrap the cause differently, as in "Secure
  * read failed (Socket closed)", and timing decides whether a close arrives as a reset. */
 static const char *unify_refusal(const char *text) {
-    if (strstr(text, NEVER_SENT) != text || strstr(text, RPC__SERVER_REFUSED))
+    if (strstr(text, RPC__NEVER_SENT) != text || strstr(text, RPC__SERVER_REFUSED))
         return text;
     if (strstr(text, "http1.x server"))
-        return NEVER_SENT ": Trying to connect an http1.x server";
+        return RPC__NEVER_SENT ": Trying to connect an http1.x server";
     if (strstr(text, "Socket closed") || strstr(text, "Connection reset") ||
         strstr(text, "Broken pipe"))
-        return NEVER_SENT ": Socket closed";
+        return RPC__NEVER_SENT ": Socket closed";
     return text;
 }
 
@@ -140,8 +137,6 @@ static const struct cause {
     const char *explanation;
     bool is_network;
 } causes[] = {
-    {"DNS resolution failed", "DNS look-up failed", true},
-    {"errors resolving", "DNS look-up failed", true},
     {"Connection refused", "connection refused", true},
     {"unreachable", "network unreachable", true},
     {"No route to host", "no route to host", true},

@@ -1,0 +1,1 @@
+phalanx_room(resolver ROOMS ground PRIVATE cares)
