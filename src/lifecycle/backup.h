@@ -67,6 +67,13 @@ struct lifecycle_neighbor {
     bool has_written;     /* changed_at_ms was not this node's first survey */
 };
 
+/* The archived clusters of another label, as a cluster that started empty has first seen them. */
+struct lifecycle_foreigner {
+    uint64_t label;
+    uint64_t pulse;
+    uint64_t seen_at_ms; /* 0: this entry is free */
+};
+
 /* What the archive holds against this node's cluster. All zeros: nothing. */
 struct lifecycle_fence {
     struct node_seal seal;
@@ -99,6 +106,7 @@ struct lifecycle_check {
     bool lacks_own_folder;        /* at the last heartbeat, so this archive could not show a seal */
     bool has_neighbors; /* `neighbors` was filled since this node's leadership last changed */
     struct lifecycle_neighbor neighbors[LIFECYCLE_NEIGHBORS_MAX];
+    struct lifecycle_foreigner foreigners[LIFECYCLE_NEIGHBORS_MAX];
 };
 
 struct lifecycle_backup {

@@ -89,6 +89,8 @@ static void add_denied_user(const grpc_metadata_array *trailing, struct rpc_outc
         text_copy(bytes_of_text(user), outcome->detail + len, sizeof outcome->detail - len);
 }
 
+#define TIMED_OUT "connection timed out: the host is down, or a firewall drops the packets"
+
 /* Gives a refused connection one text. Releases of gRPC wrap the cause differently, as in "Secure
  * read failed (Socket closed)", and timing decides whether a close arrives as a reset. */
 static const char *unify_refusal(const char *text) {
@@ -96,6 +98,8 @@ static const char *unify_refusal(const char *text) {
         return text;
     if (strstr(text, "http1.x server"))
         return RPC__NEVER_SENT ": Trying to connect an http1.x server";
+    if (strstr(text, "tcp handshaker shutdown") || strstr(text, "connect() timed out"))
+        return RPC__NEVER_SENT ": " TIMED_OUT;
     if (strstr(text, "Socket closed") || strstr(text, "Connection reset") ||
         strstr(text, "Broken pipe"))
         return RPC__NEVER_SENT ": Socket closed";
@@ -140,8 +144,8 @@ static const struct cause {
     {"Connection refused", "connection refused", true},
     {"unreachable", "network unreachable", true},
     {"No route to host", "no route to host", true},
-    {"imed out", "connection timed out", true},
-    {"imeout", "connection timed out", true},
+    {"imed out", TIMED_OUT, true},
+    {"imeout", TIMED_OUT, true},
     {"wrong version number", "the peer does not use TLS" COMPARE, false},
     {"http1.x server", "the port serves HTTP, not peers", false},
 };
