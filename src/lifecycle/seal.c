@@ -187,6 +187,14 @@ static bool has_gap_at(const struct lifecycle *l, uint64_t at_ms) {
            at_ms > lifecycle__after_beats(l, l->backup->check.beat_at_ms, PAUSE_BEATS);
 }
 
+/* A cluster that was restored by hand surveys the archive before its first upload. Otherwise a drill
+ * that ends early leaves a folder that cannot be told from a successor. */
+static bool may_lack_predecessor(const struct lifecycle *l) {
+    const struct node_source *source = &l->standing.source;
+    return source->seal == 0 &&
+           (l->standing.is_restored || (source->cluster_id != 0 && l->members.count <= 1));
+}
+
 void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit) {
     const struct lifecycle_check *c = &l->backup->check;
     if (c->needs_preview) {
@@ -196,7 +204,7 @@ void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit) {
     bool is_checking = c->is_held || l->status.lineage.is_unchecked || c->objection.rank != 0 ||
                        lifecycle__note(l, LIFECYCLE_NOTE_SERVED).len > 0 ||
                        l->outvoted_at_ms != 0 || !(lifecycle__is_running(l) || knows_seal(l));
-    bool is_new = !c->has_visited && l->standing.is_restored && l->standing.source.seal == 0;
+    bool is_new = !c->has_visited && may_lack_predecessor(l);
     bool surveys = c->leads || is_new || knows_seal(l) || lifecycle__seems_stranded(l) ||
                    lifecycle__note(l, LIFECYCLE_NOTE_EMPTY).len > 0;
     visit->writes_heartbeat = writes_heartbeat(l, is_checking);
