@@ -4,7 +4,9 @@
 set -euo pipefail
 
 expect_caught() { # plant option...
-    if "$sim" --plant "$@" >/dev/null; then
+    local status=0
+    "$sim" --plant "$@" >/dev/null || status=$?
+    if [ "$status" -ne 1 ]; then # an unknown plant gives 2
         echo "$1 was not caught" >&2
         exit 1
     fi

@@ -38,12 +38,17 @@ first_failure() {
 
 # The program stops at its first failure, as the remaining cases would add nothing.
 by_test() { # plant
-    local program out
+    local program out status=0
     program=$(programs_of "$1")
-    if [ -n "$program" ] &&
-        ! out=$( (CMOCKA_TEST_ABORT=1 PHALANX_PLANT=$1 timeout 300 "$program"; exit) 2>&1); then
-        printf '%s: %s' "$(basename "$program")" "$(first_failure <<<"$out" || true)"
-    fi
+    [ -n "$program" ] || return 0
+    out=$( (CMOCKA_TEST_ABORT=1 PHALANX_PLANT=$1 timeout 300 "$program"; exit) 2>&1) || status=$?
+    case $status in
+        0) ;;
+        12[4-7] | 129 | 130 | 137 | 143)
+            echo "$1: its test timed out, did not start or was killed (status $status)" >&2
+            ;;
+        *) printf '%s: %s' "$(basename "$program")" "$(first_failure <<<"$out" || true)" ;;
+    esac
 }
 
 by_seeds() { # simulation plant: after how many
@@ -76,10 +81,20 @@ look_at() { # simulation plant
 mapfile -t programs < <(programs_of '[a-z_]+')
 check_without_plants "${programs[@]}"
 printf '%-26s %6s   %s\n' 'planted bug' seeds 'directed test'
+listed=' '
 for simulation in phalanx-sim bootstrap-sim gossip-sim; do
+    plants=$("$build/bin/$simulation-planted" --plant list || true)
+    if [ -z "$plants" ]; then
+        echo "$simulation-planted lists no planted bugs; run make planted" >&2
+        exit 1
+    fi
     while read -r plant _; do
         look_at "$simulation" "$plant"
-    done < <("$build/bin/$simulation-planted" --plant list || true)
+        listed+="$plant "
+    done <<<"$plants"
 done
-look_at '' restore_builds_newest # no simulator replays a backup
+# Some bugs are in code that no simulator runs.
+while read -r plant; do
+    [[ $listed == *" $plant "* ]] || look_at '' "$plant"
+done < <(awk '/^[a-z]/ { for (i = 2; i <= NF; i++) print $i }' planted/catchers.txt)
 exit $((missed > 0))

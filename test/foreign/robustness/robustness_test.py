@@ -5,7 +5,6 @@ revisions with a replay of the log. All of it runs in a network namespace with l
 
 import itertools
 import os
-import pathlib
 import subprocess
 
 from support import expect, main, network, proto, test
@@ -14,9 +13,9 @@ from support.cluster import Port
 from support.etcd_member import CONTROL, Member, initial_cluster
 from support.links import Links
 from support.server import DIE_WITH_THE_TEST
-from support.story import SERVER, wait_until
+from support.story import ROOT, wait_until
 
-PROGRAMS = pathlib.Path(SERVER).resolve().parent
+PROGRAMS = ROOT / "build/bin"
 TRAFFIC = ["puts", "leases", "kubernetes", "low_kubernetes"]
 REVISIONS = 100  # that are written before, during and after a fault
 PATIENCE_S = 120
@@ -206,7 +205,8 @@ def add_test(fault, traffic):
 
 
 def catches_a_planted_lost_write(story):
-    expect("linearization" in verdict(story, "puts", lambda _: None, plant="lose_write"))
+    """A search that times out is also reported under "linearization", but has found nothing."""
+    expect("linearization: Failure: illegal" in verdict(story, "puts", lambda _: None, plant="lose_write"))
 
 
 def catches_a_planted_lost_event(story):
