@@ -17,9 +17,15 @@ PLANT_SEEDS ?= 2000
 SEED ?= 1
 FUZZ_SECONDS ?= 10
 
-# PERCENT= scales the rounds, seeds and waits of `make soak`, `mesh`, `accidents` and `backup-faults`.
+# PERCENT= scales the rounds, seeds and waits of `make soak`, `mesh`, `harmless-faults`, `accidents` and `backup-faults`.
 PERCENT ?= 100
 scaled = $(shell echo $$((($(1) * $(PERCENT) + 99) / 100)))
+
+# Runs a test on the build that is shipped. Its target must depend on `release-programs`.
+RELEASE_BIN = $(CURDIR)/build/dist/tested/bin
+ON_RELEASE = env PHALANX_SERVER='$(RELEASE_BIN)/phalanx-server' PHALANX_CLI='$(RELEASE_BIN)/phalanx'
+
+CHAOS = $(ON_RELEASE) scripts/chaos.sh $(if $(PHALANX_SEED),--seed $(PHALANX_SEED))
 
 # With cgroup v2, `make large-entries` and `make noisy` must run under a command that gives them a cgroup.
 ifneq ($(and $(wildcard /sys/fs/cgroup/cgroup.controllers),$(wildcard /run/systemd/system)),)
@@ -30,7 +36,7 @@ endif
 export PATH := $(CURDIR)/build/pinned/tools/bin:$(PATH)
 
 # These need the system's packages, or make programs that must run without this checkout.
-test-all install package archive: export PINNED = 0
+test-all install package archive release-programs: export PINNED = 0
 
 ##@ Start here
 
@@ -72,6 +78,9 @@ test-all-native: planted $(if $(HAS_MICROMAMBA),archive)
 
 planted: build
 	cmake --build --preset release --target planted
+
+release-programs: build archive
+	scripts/dist/for_tests.sh
 
 MAIN_TARGETS = run cluster build check test test-all verify lint bench install dist clean help-all
 
@@ -143,7 +152,7 @@ RELEASE_BASE = $(if $(filter archive test-all dist% release%,$(GOALS)),--build-a
 
 in-container: ## run GOALS= in the pinned Debian container of the workflows; needs Docker
 	docker build --tag phalanx-ci $(RELEASE_BASE) $(DOCKER_BUILD_OPTIONS) --file .ci/Dockerfile scripts
-	docker run --rm --init $(DOCKER_OPTIONS) --env CI --volume /tmp --volume '$(CURDIR):/src' \
+	docker run --rm --init $(DOCKER_OPTIONS) --env CI --env IO_PATHS --volume /tmp --volume '$(CURDIR):/src' \
 	  phalanx-ci make $(GOALS)
 
 ##@ Sanitizers, fuzzers and simulations
@@ -207,7 +216,7 @@ model: ## search a model of the read leases for a stale read, with spin
 
 soak: build ## long runs: API stress, crashes, power loss, corruption, misbehaving clients
 	scripts/setup.sh test
-	test/stress/run.sh --seconds $(call scaled,3600) --seed $$(date +%s)
+	test/stress/run.sh --seconds $(call scaled,3600) --seed $${PHALANX_SEED:-$$(date +%s)}
 	PHALANX_ROUNDS=$(call scaled,200) /usr/bin/python3 test/integration/crash_test.py
 	PHALANX_ROUNDS=$(call scaled,50) /usr/bin/python3 test/integration/powercut_test.py
 	PHALANX_ROUNDS=$(call scaled,500) /usr/bin/python3 test/integration/pause_test.py
@@ -229,17 +238,22 @@ large-entries: programs ## delete millions of keys on three nodes in 512 MB cgro
 	$(UNDER) /usr/bin/python3 test/large/large_entries_test.py
 	$(UNDER) /usr/bin/python3 test/large/leases_test.py
 
-noisy: programs ## run noisy neighbors through every way in, in 128 and 512 MB cgroups; needs root
+# The heap test needs symbols, which the release build lacks.
+noisy: release-programs ## run noisy neighbors through every way in, in 128 and 512 MB cgroups; needs root
 	scripts/setup.sh test
 	PHALANX_ROUNDS=1 /usr/bin/python3 test/stress/heap_test.py
-	$(UNDER) /usr/bin/python3 test/large/noisy_neighbor.py
+	$(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/noisy_neighbor.py
 
-mesh: build ## chaos in five emulated regions, also with loss, large values and the previous version; needs root
+mesh: release-programs ## chaos in five emulated regions, also with loss, large values and the previous version; needs root
 	scripts/setup.sh test
-	scripts/chaos.sh --driver mesh --rounds $(call scaled,10)
-	scripts/chaos.sh --driver lossy --rounds $(call scaled,5)
-	test/upgrade/run.sh -- scripts/chaos.sh --driver mixed --rounds $(call scaled,5)
-	PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays
+	$(CHAOS) --driver mesh --rounds $(call scaled,10)
+	$(CHAOS) --driver lossy --rounds $(call scaled,5)
+	test/upgrade/run.sh -- $(CHAOS) --driver mixed --rounds $(call scaled,5)
+	PHALANX_ROUNDS=1 $(ON_RELEASE) /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays
+
+harmless-faults: release-programs ## overlap faults that damage no data; the cluster must recover by itself; needs root
+	scripts/setup.sh test
+	$(CHAOS) --driver harmless --seeds $(call scaled,80)
 
 accidents: build ## stage six incidents in five emulated regions, with dashboard screenshots; needs root
 	scripts/setup.sh test
@@ -252,50 +266,54 @@ backup-faults: programs ## cross the backup's faults under 40 seeds
 	  BACKUP_FAULT_SEEDS=1-$(call scaled,40) PHALANX_ROUNDS=1 \
 	  /usr/bin/python3 test/integration/backup_$${name}_test.py; done
 
-upgrade: build ## test a rolling upgrade from the previous versions under load
+upgrade: release-programs ## test a rolling upgrade from the last release under load, and the rollback to it
 	scripts/setup.sh test
-	test/upgrade/run.sh
+	$(ON_RELEASE) test/upgrade/run.sh
+
+upgrade-older: release-programs ## test the upgrades from earlier releases, back to 2.1
+	scripts/setup.sh test
+	$(ON_RELEASE) test/upgrade/run.sh --older
 
 ##@ Compatibility with etcd and its clients
 
-etcd-e2e: programs ## run etcd's black-box suites on phalanx-etcd; CONTROL=1 runs them on etcd
+etcd-e2e: release-programs ## run etcd's black-box suites on phalanx-etcd; CONTROL=1 runs them on etcd
 	scripts/setup.sh test
-	test/foreign/etcd/e2e/run.py $(if $(CONTROL),--etcd)
+	$(ON_RELEASE) test/foreign/etcd/e2e/run.py $(if $(CONTROL),--etcd)
 
 etcd-examples: programs ## run the manual's examples with those that need etcd and etcdctl; needs Go
 	scripts/setup.sh test
 	etcd=$$(test/foreign/tools.sh etcd) && export PATH=$$etcd:$$PATH && \
 	  /usr/bin/python3 -B test/integration/docs_test.py && /usr/bin/python3 -B test/integration/stored_data_test.py
 
-etcd-tests: programs ## run etcd's own integration tests on Phalanx nodes; needs Go
+etcd-tests: release-programs ## run etcd's own integration tests on Phalanx nodes; needs Go
 	scripts/setup.sh test
-	test/foreign/etcd/run.sh
+	$(ON_RELEASE) test/foreign/etcd/run.sh
 
 same-as-etcd: programs ## compare the responses of etcd and Phalanx to random requests; needs Go
 	scripts/setup.sh test
 	etcd=$$(test/foreign/tools.sh etcd 3.6.17) && export PATH=$$etcd:$$PATH && \
 	  /usr/bin/python3 test/foreign/etcd/requests_test.py && /usr/bin/python3 test/foreign/etcd/users_test.py
 
-robustness: programs ## run etcd's robustness traffic and validators under faults, on Phalanx and on etcd; needs root
+robustness: release-programs ## run etcd's robustness traffic and validators under faults; needs root; CONTROL=1 tests etcd
 	scripts/setup.sh test
-	test/foreign/robustness/run.sh
+	$(ON_RELEASE) test/foreign/robustness/run.sh
 
-installers: programs ## run the configurations of etcd's installers, on Phalanx and on etcd; needs Go
+installers: programs ## run the configurations of etcd's installers; needs Go; CONTROL=1 tests etcd
 	scripts/setup.sh test
 	test/foreign/installers/run.sh
 
-migration: programs ## convert the data of etcd 3.4 to 3.7 and back, and that of version 1.0.0; needs Go
+migration: programs ## convert the data of etcd 3.4 to 3.7 and back, and that of version 1.0.0; needs Go; RELEASES= selects
 	scripts/setup.sh test
 	test/foreign/migration/run.sh etcd
-	test/foreign/migration/run.sh 1.0
+	$(if $(RELEASES),,test/foreign/migration/run.sh 1.0)
 
 migration-kubernetes: programs ## move a running control plane from etcd, then restore under it; needs Go
 	scripts/setup.sh test
 	test/foreign/migration/run.sh kubernetes
 
-kubeadm: programs ## let kubeadm install, grow and shrink a control plane, on Phalanx and on etcd; needs root
+kubeadm: programs ## let kubeadm install, grow and shrink a control plane; needs root; CONTROL=1 tests etcd
 	scripts/setup.sh test
-	test/foreign/kubeadm/run.sh
+	test/foreign/kubeadm/run.sh $(if $(CONTROL),etcd,phalanx)
 
 python-clients: programs ## run the test suites of etcd's Python clients on Phalanx nodes
 	scripts/setup.sh test
@@ -333,7 +351,7 @@ containers: programs ## run the image: both builders, docker run, Compose, deplo
 	cmake --build --preset release --target phalanx-history
 	test/containers/run.sh containers $(STAGES)
 
-file-systems: programs ## run the full-disk, crash, defragmentation and restore tests on XFS and btrfs; needs root
+file-systems: programs ## run the full-disk, crash, defragmentation and restore tests on XFS and btrfs; needs root; TESTS= selects
 	scripts/setup.sh test
 	cmake --build --preset release --target phalanx-history phalanx-load
 	test/hosts/run.sh file_systems
@@ -342,6 +360,7 @@ systemd: programs ## run the Debian package, its upgrade and the runbooks under 
 	scripts/setup.sh test
 	scripts/setup.sh systemd
 	test/upgrade/run.sh -- test/hosts/run.sh systemd
+	test/hosts/run.sh mirror_units
 
 kubelet: programs ## run the Helm chart, the StatefulSet and kubeadm under a real kubelet; needs root; STAGES= selects
 	scripts/setup.sh test
@@ -385,8 +404,11 @@ bench-convert: programs ## convert 2 GiB of etcd's data, compared with a new mem
 
 ##@ Release
 
-verify: ## the long checks before a release; CHECKS= takes weekly, all, names or list
+verify: ## the long checks before a release; CHECKS= takes names of rows, remaining, summary or list
 	@scripts/verify.sh $(CHECKS)
+
+verify-all: ## the same, then their full forms and all other long checks
+	@scripts/verify.sh all
 
 dist-test: build dist ## test the archive and its package in empty and bare Debian roots, then run the integration tests on them; TESTS= selects
 	scripts/setup.sh suite

@@ -16,16 +16,6 @@ export TEST_SEED=${TEST_SEED:-$PHALANX_SEED}
 export TEST_TIMES=$PWD/build/test-times.tsv
 : >"$TEST_TIMES"
 
-# Tests look for their own programs beside the server. A copy keeps those out of the archive's folder.
-use_release_build() {
-    rm -rf build/dist/tested
-    cp -a build/dist/root build/dist/tested
-    export TEST_PROGRAMS=$PWD/build/dist/tested/bin
-    for program in "$PWD"/build/bin/*; do
-        [ -e "$TEST_PROGRAMS/${program##*/}" ] || ln -s "$program" "$TEST_PROGRAMS"
-    done
-}
-
 summary=
 case ${1:-} in
     quick) set -- -LE '^(integration|stress|planted|model|mounts)$' "${@:2}" ;;
@@ -35,7 +25,8 @@ case ${1:-} in
         ;;
     release)
         summary="The real processes were the release build's."
-        use_release_build
+        scripts/dist/for_tests.sh
+        export TEST_PROGRAMS=$PWD/build/dist/tested/bin
         set -- -LE '^quick$' "${@:2}"
         ;;
 esac

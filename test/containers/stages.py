@@ -1,6 +1,7 @@
 """Runs the stages of `make containers`, `kubelet` or `release-gate`, each in a process of its own. See run.sh."""
 
 import importlib
+import os
 import random
 import signal
 import subprocess
@@ -27,7 +28,7 @@ WITHOUT_IMAGE = {"classic", "chart-templates", "gate"}
 def run_here(suite, stage):
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the story ends
     function = getattr(importlib.import_module(SUITES[suite][stage]), stage.replace("-", "_"))
-    result = run(function, random.SystemRandom().randrange(10**9))
+    result = run(function, os.environ.get("PHALANX_SEED") or random.SystemRandom().randrange(10**9))
     print(result, flush=True)
     return result.startswith("ok")
 

@@ -1,6 +1,7 @@
-"""The full-disk, crash, defragmentation and restore tests, on XFS and on btrfs."""
+"""The full-disk, crash, defragmentation and restore tests, on XFS and on btrfs. The pattern TESTS selects scripts."""
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -17,7 +18,9 @@ def run_scripts(story, file_system):
     os.environ["PHALANX_FILE_SYSTEM"] = file_system
     story.directory.chmod(0o755)
     environment = {**os.environ, "TMPDIR": str(story.disk(megabytes=8000).path)}
-    failed = [name for name in SCRIPTS if subprocess.run(
+    chosen = [name for name in SCRIPTS if re.search(os.environ.get("TESTS", ""), name)]
+    expect(chosen, "TESTS selects none of", SCRIPTS)
+    failed = [name for name in chosen if subprocess.run(
         [sys.executable, ROOT / f"test/integration/{name}_test.py"], env=environment, check=False).returncode != 0]
     expect(not failed, "failed on", file_system, failed)
 

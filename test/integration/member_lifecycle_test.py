@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Clusters grow, move and shrink as etcd's do. `make kubeadm` also runs these tests on etcd."""
+"""Clusters grow, move and shrink as etcd's do. `make kubeadm CONTROL=1` runs these tests on etcd."""
 
 import contextlib
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Every checking target of the Makefile runs somewhere, and `make verify` runs the rows that were selected."""
+"""Every checking target of the Makefile runs somewhere, and no check counts as passed without evidence."""
 
 import os
 import re
@@ -7,12 +7,12 @@ import shutil
 import subprocess
 
 from support import expect, main, test
-from support.story import ROOT
+from support.story import ROOT, require
 
 # Every other target needs a row in scripts/verify.sh, unless a workflow or .ci/run calls it.
 NOT_CHECKS = {"run", "run-native", "cluster", "help", "help-all", "setup", "programs", "build", "planted", "install",
-              "package", "archive", "dist", "clean", "format", "board"}
-PARTS_OF_TIERS = {"test-native", "test-all-native", "integration"}
+              "package", "archive", "dist", "clean", "format", "board", "release-programs"}
+PARTS_OF_TIERS = {"test-native", "test-all-native", "integration", "verify-all"}
 
 
 def verify(*words, root=ROOT, **environment):
@@ -52,23 +52,58 @@ def the_manual_has_the_schedule_of_every_row(_):
         expect(re.search(rf"`make {target}`[^|]*\|[^|]*{schedule}", page), "docs/testing.md lacks", target, schedule)
 
 
+def commands_of(target):
+    environment = {"PATH": os.environ["PATH"]}
+    return subprocess.check_output(["make", "--dry-run", target], cwd=ROOT, env=environment, text=True).splitlines()
+
+
+@test
+def the_rows_that_depend_on_grpc_test_the_shipped_build(_):
+    for target in ("upgrade", "mesh", "noisy", "harmless-faults", "etcd-e2e", "etcd-tests", "robustness"):
+        commands = commands_of(target)
+        tests = [line for line in commands[commands.index("scripts/dist/for_tests.sh") + 1:]
+                 if not re.search(r"setup\.sh|heap_test", line)]
+        expect(tests and all("dist/tested/bin/phalanx-server" in line for line in tests), target, tests)
+
+
+def copy_into(folder, *paths):
+    for path in paths:
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / path, folder / path)
+
+
+def write_script(path, body):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{body}\n")
+    path.chmod(0o755)
+
+
 class Checkout:
-    """Has the real script, a `git` that lists one source file, and a `make` that records its target."""
+    """A repository with the real script, and a `make` that records its target and then runs ACTION."""
 
     def __init__(self, story):
         self.root = story.directory
-        for path in ("scripts/verify.sh", "docs/benchmarks.md"):
-            (self.root / path).parent.mkdir()
-            shutil.copy(ROOT / path, self.root / path)
-        for name, body in (("git", "printf source"), ("make", 'cat; echo "$1" >>made; [ "$1" != "$FAILING" ]')):
-            (self.root / name).write_text(f"#!/bin/sh\n{body}\n")
-            (self.root / name).chmod(0o755)
+        copy_into(self.root, "scripts/verify.sh", "docs/benchmarks.md", ".gitignore")
+        write_script(self.root / "build/make", 'cat; echo "$1" >>build/made; eval "$ACTION"; [ "$1" != "$FAILING" ]')
+        self.git("init", "--quiet")
+        self.first = self.commit("CMakeLists.txt", "project(phalanx VERSION 2.7.0 LANGUAGES C)")
 
-    def verify(self, *selections, failing=""):
-        """The exit status, and the targets that ran."""
-        (self.root / "made").write_text("")
-        done = verify(*selections, root=self.root, PATH=f"{self.root}:{os.environ['PATH']}", FAILING=failing)
-        return done.returncode, (self.root / "made").read_text().split()
+    def git(self, *words):
+        command = [require("git"), "-c", "user.name=test", "-c", "user.email=test@example.com", *words]
+        return subprocess.check_output(command, cwd=self.root, env={"PATH": os.environ["PATH"]}, text=True).strip()
+
+    def commit(self, path, text):
+        (self.root / path).write_text(text)
+        self.git("add", ".")
+        self.git("commit", "--message", path)
+        return self.git("rev-parse", "--short", "HEAD")
+
+    def verify(self, *selections, **environment):
+        """The exit status, and the targets that ran. Sets `shown` to each row's last line, without its name."""
+        (self.root / "build/made").write_text("")
+        done = verify(*selections, root=self.root, PATH=f"{self.root}/build:{os.environ['PATH']}", **environment)
+        self.shown = {name: " ".join(rest) for name, *rest in map(str.split, done.stdout.splitlines())}
+        return done.returncode, (self.root / "build/made").read_text().split()
 
 
 @test
@@ -76,12 +111,82 @@ def verify_selects_rows_and_resumes(story):
     checkout, table = Checkout(story), rows().values()
     release, weekly = ([target for schedule, target in table if schedule == it] for it in ("release", "weekly"))
     expect(checkout.verify("sim", "unknown") == (2, []))
-    expect(checkout.verify(failing="fuzz") == (1, release))
-    expect(checkout.verify("weekly", "model", failing="model") == (1, weekly))
+    expect(checkout.verify("summary") == (1, []))
+    expect(checkout.verify(FAILING="fuzz") == (1, release))
+    expect(checkout.verify("weekly", "model", FAILING="model") == (1, weekly))
     expect(checkout.verify("all") == (0, ["fuzz", "model"]))
     expect(checkout.verify("tls", "sim") == (0, []))
-    (checkout.root / "source").write_text("changed")
-    expect(checkout.verify("tls", "sim") == (0, ["tls", "sim"]))
+
+
+@test
+def a_late_fix_keeps_the_other_results_and_marks_them(story):
+    checkout = Checkout(story)
+    checkout.verify(FAILING="noisy")
+    fix = checkout.commit("source.c", "fixed")
+    expect(checkout.verify("mesh") == (0, ["mesh"]))
+    expect(checkout.verify("summary") == (1, []) and checkout.shown["noisy"].startswith("FAILED"))
+    expect(checkout.verify("remaining") == (0, ["noisy"]))
+    expect(checkout.verify("summary") == (0, []))
+    expect(re.fullmatch(rf"passed \d+\.\d min {fix}", checkout.shown["mesh"]), checkout.shown)
+    expect(checkout.shown["sim"].endswith(f"min {checkout.first} on older code"), checkout.shown)
+
+
+@test
+def a_row_runs_again_after_any_file_changed(story):
+    checkout = Checkout(story)
+    checkout.commit("docs/systemd.md", "systemctl start phalanx")
+    page = checkout.root / "docs/systemd.md"
+    checkout.verify("systemd")
+    for change in (lambda: page.write_text(""), lambda: page.chmod(0o755), page.unlink,
+                   (checkout.root / "README.md").touch):
+        change()
+        expect(checkout.verify("systemd") == (0, ["systemd"]) and checkout.shown["systemd"].endswith("-dirty"))
+    checkout.verify("sim", ACTION="touch edited")
+    (checkout.root / "edited").unlink()
+    expect(checkout.verify("sim", "systemd") == (0, ["sim"]))
+
+
+@test
+def a_failed_skipped_or_unfinished_run_replaces_an_older_pass(story):
+    checkout = Checkout(story)
+    for number, action in enumerate(("exit 1", "echo 'skipped a_case: it needs root'")):
+        expect(checkout.verify("sim") == (0, ["sim"]))
+        checkout.commit("source.c", str(number))
+        expect(checkout.verify("sim", ACTION=action) == (1, ["sim"]))
+        expect(checkout.verify("summary", "sim") == (1, []))
+    checkout.verify("sim")
+    checkout.commit("source.c", "again")
+    expect(checkout.verify("sim", ACTION="scripts/verify.sh summary sim | grep '^sim *unfinished' || exit")[0] == 0)
+
+
+@test
+def only_the_version_changes_what_a_row_runs(story):
+    checkout, action = Checkout(story), 'echo "$2 $PHALANX_SEED $TESTS $ETCD_CONTROL" >>build/made'
+    first = checkout.verify("sim", ACTION=action)
+    checkout.commit("source.c", "fixed")
+    expect(checkout.verify("sim", ACTION=action, TESTS="few", ETCD_CONTROL="etcd", PHALANX_SEED="5") == first)
+    checkout.commit("CMakeLists.txt", "project(phalanx VERSION 2.7.1 LANGUAGES C)")
+    _, words = checkout.verify("remaining", "sim", ACTION=action)
+    expect(set(words) & set(first[1]) == {"sim"}, words, first)
+
+
+@test
+def only_a_failed_test_catches_a_planted_bug(story):
+    root = story.directory
+    copy_into(root, "test/planted/plants.sh")
+    (root / "test/planted/catchers.txt").write_text("unit/some listed unlisted\n")
+    for simulator in ("phalanx", "bootstrap", "gossip"):
+        write_script(root / f"bin/{simulator}-sim-planted", "echo listed; exit 2")
+
+    def is_caught(action):
+        write_script(root / "test/planted/some_test", f'[ -z "$PHALANX_PLANT" ] || {action}')
+        return subprocess.run([root / "test/planted/plants.sh", root], capture_output=True, check=False).returncode == 0
+
+    expect(is_caught("kill -ABRT $$") and is_caught("exit 1"))
+    for action in ("true", "timeout 0.01 sleep 60", "kill -KILL $$", '[ "$PHALANX_PLANT" = unlisted ]'):
+        expect(not is_caught(action), action)
+    (root / "bin/gossip-sim-planted").unlink()
+    expect(not is_caught("exit 1"))
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ version=v3.6.14
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$here/../../.."
 work=$PWD/build/etcd
-export PHALANX_SERVER=$PWD/build/bin/phalanx-server
+export PHALANX_SERVER=${PHALANX_SERVER:-$PWD/build/bin/phalanx-server}
 packages=(clientv3 clientv3/{lease,concurrency,experimental/recipes,connectivity,naming,examples} .)
 
 # These look into the memory, the files or the log lines of a member.

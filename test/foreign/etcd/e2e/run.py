@@ -20,6 +20,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "integration"))
 
 from support.exits import crash_in
+from support.story import SERVER
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[3]
@@ -62,7 +63,7 @@ def build(work, is_control):
               *(f"{MODULE}/{suite}" for suite in SUITES))
     version, source = output_of(go, "-C", HERE, "list", "-m", "-f", "{{.Version}} {{.Dir}}", MODULE).split(" ", 1)
     etcd = tool("etcd", version.removeprefix("v"))
-    link(work / "bin/etcd", etcd / "etcd" if is_control else ROOT / "build/bin/phalanx-etcd")
+    link(work / "bin/etcd", etcd / "etcd" if is_control else Path(SERVER).absolute().with_name("phalanx-etcd"))
     for program in ("etcdctl", "etcdutl"):
         link(work / "bin" / program, etcd / program)
     link(work / "tests/fixtures", Path(source, "fixtures"))
@@ -131,7 +132,7 @@ def main():
     counts.update(run(work, test, options.timeout) for test in chosen if test.startswith(ALONE))
     print(f"etcd-e2e: {counts['PASS']} passed, {counts['FAIL']} failed, {counts['SKIP']} skipped themselves, "
           f"{len(matching) - len(chosen)} left out, in {time.monotonic() - started:.0f} s; logs are in {work}/logs")
-    sys.exit(1 if counts["FAIL"] else 0)
+    sys.exit(1 if counts["FAIL"] or not counts["PASS"] else 0)
 
 
 if __name__ == "__main__":
