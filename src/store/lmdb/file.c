@@ -12,6 +12,9 @@
 /* Bytes that are read at once. The kernel reads ahead; a larger buffer only adds page faults. */
 #define PIECE_BYTES (32 * KIB)
 
+/* A failed read is tried again once a second. A bad sector fails each time. */
+#define READ_RETRIES 3
+
 /* Where the space begins that was reserved but never written. Reading it would only fill the page
  * cache with zeros. */
 static size_t written_bytes(int fd, size_t file_bytes) {
@@ -21,9 +24,18 @@ static size_t written_bytes(int fd, size_t file_bytes) {
     return end >= 0 && errno == ENXIO ? (size_t)end : file_bytes;
 }
 
+static ssize_t read_patiently(int fd, void *memory, size_t wanted) {
+    ssize_t len = read(fd, memory, wanted);
+    for (int retries = 0; len < 0 && errno == EIO && retries < READ_RETRIES; retries++) {
+        (void)sleep(1); /* an interrupted wait is fine */
+        len = read(fd, memory, wanted);
+    }
+    return len;
+}
+
 /* Read the file from its beginning to its end first. That is faster than in the order of the trees,
  * and a read error is returned here, not raised as a signal. */
-static enum status read_through(int fd, size_t file_bytes) {
+static enum status read_through(int fd, size_t file_bytes, bool holds_identity) {
     size_t left = written_bytes(fd, file_bytes);
     if (lseek(fd, 0, SEEK_SET) != 0)
         return STATUS_IO;
@@ -32,10 +44,10 @@ static enum status read_through(int fd, size_t file_bytes) {
     if (!memory)
         return STATUS_NO_MEMORY;
     while (left > 0 && (len > 0 || (len < 0 && errno == EINTR))) {
-        len = read(fd, memory, least(left, PIECE_BYTES));
+        len = read_patiently(fd, memory, least(left, PIECE_BYTES));
         left -= len > 0 ? (size_t)len : 0;
     }
-    bool is_lost = len < 0 && (errno == EIO || errno == EBADMSG || errno == EUCLEAN);
+    bool is_lost = (errno == EIO && !holds_identity) || errno == EBADMSG || errno == EUCLEAN;
     free(memory);
     if (len >= 0)
         return STATUS_OK;
@@ -69,7 +81,8 @@ static enum status prove_open(struct store_directory *directory, const char *nam
                               size_t len, const struct store_env_options *options,
                               bool *ret_is_unwritten) {
     struct store_proof proof;
-    enum status status = options->is_known ? STATUS_OK : read_through(fd, len);
+    enum status status =
+        options->is_known ? STATUS_OK : read_through(fd, len, options->holds_identity);
     if (status != STATUS_OK)
         return store__directory_problem(directory, status, "%s/data.mdb: it cannot be read", name);
     void *file = mmap(NULL, len, PROT_READ, MAP_SHARED, fd, 0);
