@@ -253,7 +253,7 @@ mesh: release-programs ## chaos in five emulated regions, also with loss, large 
 
 harmless-faults: release-programs ## overlap faults that damage no data; the cluster must recover by itself; needs root
 	scripts/setup.sh test
-	$(CHAOS) --driver harmless --seeds $(call scaled,80)
+	$(CHAOS) --driver harmless --seeds $(call scaled,80) --jobs 8 --rounds 2 --clients 2
 
 accidents: build ## stage six incidents in five emulated regions, with dashboard screenshots; needs root
 	scripts/setup.sh test
