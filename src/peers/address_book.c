@@ -2,6 +2,7 @@
 
 #include "base/wire.h"
 #include "os/logger.h"
+#include "resolver/resolver.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -95,6 +96,7 @@ struct peers_peer *peers__peer_meet(struct peers *peers, raft_id id, const char 
     peer->id = id;
     take_text(peer->name, sizeof peer->name, name);
     take_text(peer->address, sizeof peer->address, address);
+    (void)resolver_refresh(peer->address, 0); /* so that the first forwarded call finds the name */
     return peer;
 }
 
