@@ -8,17 +8,12 @@ DURATIONS_S = ((0.2, 1), (2, 6), (10, 25), (45, 70))
 # How often each kind is drawn. A round leaves some kinds out, so that the others meet more often.
 WEIGHTS = {"restart": 6, "stop": 2, "kill": 2, "pause": 4, "cut": 6, "slow disk": 2, "dns": 1, "bucket": 1}
 
-# This share of the faults hits the same member as the previous one, soon after that began. A member then goes through
-# several changes that another member misses.
-FOLLOW_UP_SHARE = 0.7
-FOLLOW_UP_S = 15
-
 VARIANTS = {
     "restart": ("SIGTERM", "SIGKILL"),
     "stop": ("SIGTERM",),
     "kill": ("SIGKILL",),
     "pause": ("SIGSTOP",),
-    "cut": ("both ways", "both ways", "one way"),
+    "cut": ("with resets", "both ways", "one way"),
     "slow disk": (30, 300, 3000, 100_000),  # milliseconds for each sync
     "dns": ("SILENT", "SERVFAIL", "NXDOMAIN", "REFUSED"),
     "bucket": ("hangs", "refuses", "loses responses"),
@@ -43,8 +38,8 @@ class Fault:
 
 
 def _draw(chance, kind, names, begins_at_s):
-    """Most faults hit only the first of `names`. Some hit several or all members at the same moment."""
-    names = [names[0], *chance.sample(names[1:], len(names) - 1)]
+    """Most faults hit one member. Some hit several or all members at the same moment."""
+    names = chance.sample(names, len(names))
     count = 1 if chance.random() < 0.85 else chance.randint(2, len(names) - (kind == "cut"))
     members = [] if kind in ("dns", "bucket") else names[:count]
     others = names[count:chance.choice((count + 1, len(names)))] if kind == "cut" else []
@@ -56,10 +51,4 @@ def plan(chance, names, seconds):
     """Returns faults that begin within `seconds`, on average one for each member in 20 s."""
     kinds = chance.sample(list(WEIGHTS), chance.randint(len(WEIGHTS) - 3, len(WEIGHTS)))
     drawn = chance.choices(kinds, [WEIGHTS[kind] for kind in kinds], k=1 + len(names) * seconds // 20)
-    planned, at_s = [], seconds
-    for kind in drawn:
-        at_s += chance.uniform(0, FOLLOW_UP_S)
-        if at_s >= seconds or chance.random() >= FOLLOW_UP_SHARE:
-            at_s, names = chance.uniform(0, seconds), chance.sample(names, len(names))
-        planned.append(_draw(chance, kind, names, at_s))
-    return planned
+    return [_draw(chance, kind, names, chance.uniform(0, seconds)) for kind in drawn]

@@ -99,12 +99,18 @@ class Member(RemoteNode):
         """A server that repairs itself restarts within its process."""
         expect(self.machine.log().count(" msg=settings ") <= 1, self.name, "restarted by itself")
 
-    def drop_packets_to(self, ips):
-        """The packets go to a hardware address that nobody has, so the sender sees no error."""
-        for ip in ips ^ self._unreachable_ips:
-            change = ["replace", ip, "lladdr", UNUSED_MAC_ADDRESS] if ip in ips else ["delete", ip]
-            subprocess.run([*self.machine.inside(), "ip", "neighbor", *change, "dev", "eth0"], check=True)
-        self._unreachable_ips = ips
+    def cut_links(self, cuts):
+        """`cuts` has the variant for each IP address. Packets go to a hardware address that nobody has, so the server
+        sees no error unless its connections are also reset."""
+        for ip in cuts.keys() ^ self._unreachable_ips:
+            change = ["replace", ip, "lladdr", UNUSED_MAC_ADDRESS] if ip in cuts else ["delete", ip]
+            self._run("ip", "neighbor", *change, "dev", "eth0")
+            if cuts.get(ip) == "with resets":
+                self._run("ss", "--tcp", "--kill", "dst", f"[{ip}]")
+        self._unreachable_ips = set(cuts)
+
+    def _run(self, *command):
+        subprocess.run([*self.machine.inside(), *command], check=True, stdout=subprocess.DEVNULL)
 
     def delay_syncs(self, delay_ms):
         self._delay_file.seek(0)
@@ -168,15 +174,16 @@ class Hosts:
             return [fault.variant for fault in active
                     if fault.kind in kinds and (member is None or member.name in fault.members)]
 
-        cut = set()
+        cuts = {member.name: {} for member in self.group}
         for fault in active:
-            cut.update(itertools.product(fault.members, fault.others))
-            if fault.variant == "both ways":
-                cut.update(itertools.product(fault.others, fault.members))
+            for near, far in itertools.product(fault.members, fault.others):
+                cuts[near][self.group[far].machine.ip] = fault.variant
+                if fault.variant != "one way":
+                    cuts[far][self.group[near].machine.ip] = fault.variant
         self.dns.outage = next((Outage[name] for name in variants("dns")), None)
         self._disturb_bucket(variants("bucket"))
         for member in self.group:
-            member.drop_packets_to({other.machine.ip for other in self.group if (member.name, other.name) in cut})
+            member.cut_links(cuts[member.name])
             member.delay_syncs(max(variants("slow disk", member=member), default=0))
             member.supervise(set(variants("restart", "stop", "kill", "pause", member=member)))
 
