@@ -10,7 +10,7 @@ set(waiting backup_upkeep cluster_disk copies lineage lost_cluster member_lifecy
   mesh_view ok_to_stop partition readiness rebuild restore_cluster stream_permissions tokens)
 
 # The long tests, longest first, so that none of them runs alone at the end.
-set(long crash mesh planted sim discovery backup backup_upkeep membership dashboard
+set(long crash mesh harmless_faults planted sim discovery backup backup_upkeep membership dashboard
   restore_cluster lost_cluster stress cli_cluster cli lineage credentials_table stream_permissions
   ok_to_stop rebuild undo damage rude_client clients hostile soak docs)
 list(REVERSE long)
