@@ -360,6 +360,7 @@ systemd: programs ## run the Debian package, its upgrade and the runbooks under 
 	scripts/setup.sh test
 	scripts/setup.sh systemd
 	test/upgrade/run.sh -- test/hosts/run.sh systemd
+	test/hosts/run.sh mistakes
 	test/hosts/run.sh mirror_units
 
 kubelet: programs ## run the Helm chart, the StatefulSet and kubeadm under a real kubelet; needs root; STAGES= selects
