@@ -145,13 +145,12 @@ static void tell_disk(struct server *s, const struct node_status *was,
         server__tell(s, DEBUG_ERROR, "disk", "%s", text);
     }
     if (!is->disk_is_full && was->disk_is_full) {
-        const char *text = node_status_is_over_quota(was)
-                               ? "the state is below the storage quota again"
-                               : "the disk has space again";
+        const char *text = node_status_is_over_quota(was) ? "the storage quota allows puts again"
+                                                          : "the disk has space again";
         log_info(text, log_u64("index", is->last_index));
         server__tell(s, DEBUG_INFO, "disk", "%s", text);
     }
-    if (is->disk_is_full != was->disk_is_full)
+    if (is->disk_is_full != was->disk_is_full || is->needs_compaction != was->needs_compaction)
         s->reporter.due_ms = 0; /* the leader has to know */
     if (is->early_compactions_total > was->early_compactions_total)
         log_every(EARLY_COMPACTION_LOG_MS, LOG_LEVEL_WARN,

@@ -197,8 +197,9 @@ static void steer(struct server *s, struct node_report *facts) {
     if (s->replica) {
         struct health_space space = health_cluster_space(facts, replica_configuration(s->replica),
                                                          replica_leader(s->replica));
-        replica_set_quorum_room(s->replica, space.has_quorum);
-        s->is_cluster_full = space.is_cluster_full;
+        replica_set_quorum_space(s->replica, space.quorum);
+        s->is_cluster_full = space.is_cluster_full || (space.quorum != NODE_SPACE_LEFT &&
+                                                       !replica_compacts_early(s->replica));
         common_format_update(&s->format, facts, s->replica, s->log_writer);
     }
     members_place(s->members, facts);

@@ -42,13 +42,18 @@ static enum status check_replayed(void *context, raft_index applied_index) {
     return is_behind ? refusal : STATUS_OK;
 }
 
-static void on_defragmented(void *context) {
+static void on_defragmented(void *context, struct kv_room room) {
     struct server *s = context;
     struct state_ref *old = s->replica_state;
     s->replica_state = state_hold(s->states);
     struct store_state *store = s->replica_state->store;
-    replica_rebase(s->replica, store_state_base(store), store_state_file_bytes(store));
+    replica_rebase(s->replica, store_state_base(store), store_state_file_bytes(store), room);
     state_release(s->states, old);
+}
+
+static void on_reclaimed(void *context, enum status status) {
+    const struct server *s = context;
+    replica_defragment_done(s->replica, status);
 }
 
 static enum status start_snapshots(struct server *s) {
@@ -61,6 +66,7 @@ static enum status start_snapshots(struct server *s) {
         .state = server__state_options(s->settings),
         .state_writer = s->state_writer,
         .on_defragmented = on_defragmented,
+        .on_reclaimed = on_reclaimed,
         .check_replayed = check_replayed,
         .context = s,
         .log_writer = s->log_writer,

@@ -16,6 +16,23 @@ static uint64_t per_second(uint64_t count, unsigned minutes) {
 
 /* ---- Its disk -------------------------------------------------------------------------------- */
 
+/* Continues a sentence about the quota. */
+static const char *obstacle_text(const struct node_status *status) {
+    switch (status->defragment_obstacle) {
+    case NODE_DEFRAGMENT_UNHINDERED: break;
+    case NODE_DEFRAGMENT_OFF:
+        return "{; defragmentation would free space, but STATE_AUTO_DEFRAG is off: run `etcdctl "
+               "defrag`|}";
+    case NODE_DEFRAGMENT_NO_SPACE:
+        return "{; defragmentation would free space, but the disk cannot hold a copy of the state: "
+               "extend the volume|}";
+    case NODE_DEFRAGMENT_FAILED:
+        return "{; defragmentation would free space, but the last attempt failed: see the node's "
+               "log|}";
+    }
+    return node_status_is_over_quota(status) ? "{; `phalanx du` shows what fills it|}" : "";
+}
+
 void findings__disk_full(struct findings_look *look) {
     const struct node_status *status = look->view->status;
     char quota[TEXT_SIZE_BYTES];
@@ -23,9 +40,9 @@ void findings__disk_full(struct findings_look *look) {
         look->section = "data";
         look->figure = NODE_QUOTA_FIGURE;
         findings__find(look, findings__self(look), 0,
-                       "%s {exceeds|exceeded} its storage quota of %s and {refuses|refused} puts{; "
-                       "`phalanx du` shows what fills it|}",
-                       status->name, text_print_size(quota, status->state_bytes_max));
+                       "%s {exceeds|exceeded} its storage quota of %s and {refuses|refused} puts%s",
+                       status->name, text_print_size(quota, status->state_bytes_max),
+                       obstacle_text(status));
     } else if (status->disk_is_full) {
         findings__find(look, findings__self(look), 0, "%s {has|had} no disk space left for writes",
                        status->name);
@@ -40,8 +57,9 @@ void findings__quota(struct findings_look *look) {
     uint64_t percent = status->state_used_bytes * 100 / status->state_bytes_max;
     if (percent >= LIMIT_QUOTA_PERCENT)
         findings__find(look, findings__self(look), percent,
-                       "%s {uses|used} %" PRIu64 " %% of its storage quota of %s", status->name,
-                       percent, text_print_size(quota, status->state_bytes_max));
+                       "%s {uses|used} %" PRIu64 " %% of its storage quota of %s%s", status->name,
+                       percent, text_print_size(quota, status->state_bytes_max),
+                       obstacle_text(status));
 }
 
 /* A volume can be nearly full without filling up. */

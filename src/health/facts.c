@@ -25,15 +25,30 @@ bool health_is_reachable(const struct node_member *peer, uint64_t election_timeo
            (peer->silent_ms <= election_timeout_ms || peer->silent_ms <= REACH_MS_MIN);
 }
 
-static bool has_space(const void *report, raft_id id) {
+/* NULL for this node, and for a peer whose digest may be outdated. */
+static const struct node_digest *peer_digest(const struct node_report *report, raft_id id) {
     const struct node_member *member = node_member_find(report, id);
-    return !member || member->is_self || !member->is_connected || !member->digest.disk_is_full;
+    return member && !member->is_self && member->is_connected ? &member->digest : NULL;
+}
+
+static bool accepts_puts(const void *report, raft_id id) {
+    const struct node_digest *digest = peer_digest(report, id);
+    return !digest || !digest->disk_is_full;
+}
+
+static bool has_space(const void *report, raft_id id) {
+    const struct node_digest *digest = peer_digest(report, id);
+    return !digest || !(digest->disk_is_full || digest->needs_compaction);
 }
 
 struct health_space health_cluster_space(const struct node_report *report,
                                          const struct raft_configuration *members, raft_id leader) {
-    struct tolerance voters = tolerance_of(members, has_space, report);
-    bool has_quorum = voters.in_reach >= voters.quorum;
-    return (struct health_space){.has_quorum = has_quorum,
-                                 .is_cluster_full = !has_quorum || !has_space(report, leader)};
+    struct tolerance accepting = tolerance_of(members, accepts_puts, report);
+    if (accepting.in_reach < accepting.quorum)
+        return (struct health_space){.quorum = NODE_SPACE_FULL, .is_cluster_full = true};
+    struct tolerance with_space = tolerance_of(members, has_space, report);
+    bool has_quorum = with_space.in_reach >= with_space.quorum;
+    return (struct health_space){.quorum =
+                                     has_quorum ? NODE_SPACE_LEFT : NODE_SPACE_NEEDS_COMPACTION,
+                                 .is_cluster_full = !accepts_puts(report, leader)};
 }

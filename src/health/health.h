@@ -130,8 +130,8 @@ bool health_awaits_promotion(const struct node_status *status,
 bool health_is_reachable(const struct node_member *peer, uint64_t election_timeout_ms);
 
 struct health_space {
-    bool has_quorum;      /* a quorum of the voters has space */
-    bool is_cluster_full; /* as in node_status */
+    enum node_space quorum; /* what the best quorum of the voters has */
+    bool is_cluster_full;   /* as in node_status */
 };
 
 /* By the digests of the reachable peers. The replica knows about this node's own disk. */

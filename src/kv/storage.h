@@ -104,6 +104,11 @@ struct kv_room {
     uint64_t contiguous_bytes; /* state only: space at the end of the file, for any value size */
     uint64_t used_bytes;       /* state only: bytes in pages that hold records */
     uint64_t quota_bytes;      /* the limit for `used_bytes`; 0: none */
+    /* The state reports these only once it uses KV_ROOM_NEAR_QUOTA_PERCENT of its quota. */
+    uint64_t fragmented_bytes; /* about how much of `used_bytes` a defragmentation would free */
+    bool has_space_for_copy;   /* the disk can hold a defragmented copy without filling up */
 };
+
+#define KV_ROOM_NEAR_QUOTA_PERCENT 90
 
 #endif

@@ -87,6 +87,7 @@ struct node_digest {
     enum node_role role;
     bool is_ready;
     bool disk_is_full;
+    bool needs_compaction; /* as in node_status; may be false if `disk_is_full` is set */
     uint64_t term;
     uint64_t leader; /* its identity; 0: none known */
     struct node_log log;

@@ -25,6 +25,22 @@ struct node_watches {
     uint64_t events_total; /* sent since the start */
 };
 
+/* A member's space, as its digest reports it. Versions before 2.7 read every value except 0 as a
+ * full disk, and compact for that too. */
+enum node_space {
+    NODE_SPACE_LEFT = 0,
+    NODE_SPACE_FULL = 1,
+    NODE_SPACE_NEEDS_COMPACTION = 2,
+};
+
+/* Why a node does not defragment its state, although that would free space below its quota. */
+enum node_defragment_obstacle {
+    NODE_DEFRAGMENT_UNHINDERED, /* or none is due */
+    NODE_DEFRAGMENT_OFF,
+    NODE_DEFRAGMENT_NO_SPACE, /* on the disk, for the copy */
+    NODE_DEFRAGMENT_FAILED,   /* the last attempt did, and the next one waits */
+};
+
 struct node_status {
     char name[NAME_BYTES_MAX]; /* NODE_ID */
     uint64_t identity;
@@ -77,6 +93,8 @@ struct node_status {
     bool is_cluster_full;      /* puts fail, as the leader or a majority of other nodes is full */
     bool has_space_alarm;      /* clients raised the alarm NOSPACE, and none has lifted it */
     bool has_corrupt_alarm;    /* the same for CORRUPT */
+    bool needs_compaction; /* the state is well above its quota, whether or not it refuses puts */
+    enum node_defragment_obstacle defragment_obstacle;
     uint64_t damaged_records;
     struct node_lineage lineage;
     uint64_t uptime_ms; /* of the node, when this was published; 0: nothing is published yet */

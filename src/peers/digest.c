@@ -84,6 +84,12 @@ static void get_archive(struct wire_reader *r, struct node_archive *archive) {
     wire_get_text(r, archive->problem, sizeof archive->problem);
 }
 
+static enum node_space space_of(const struct node_digest *digest) {
+    if (digest->disk_is_full)
+        return NODE_SPACE_FULL;
+    return digest->needs_compaction ? NODE_SPACE_NEEDS_COMPACTION : NODE_SPACE_LEFT;
+}
+
 size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t capacity) {
     struct wire_writer w = wire_writer_of(data, capacity);
     CHECK(digest->trip_count <= MEMBERS_MAX);
@@ -92,7 +98,7 @@ size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t cap
     wire_put_text(&w, strlen(digest->http_address) <= UINT8_MAX ? digest->http_address : "");
     wire_put_u8(&w, (uint8_t)digest->role);
     wire_put_u8(&w, digest->is_ready);
-    wire_put_u8(&w, digest->disk_is_full);
+    wire_put_u8(&w, (uint8_t)space_of(digest));
     put_numbers(&w, digest, basics, COUNT(basics));
     wire_put_u8(&w, (uint8_t)digest->trip_count);
     for (size_t i = 0; i < digest->trip_count; i++) {
@@ -131,7 +137,9 @@ enum status digest_decode(struct bytes bytes, struct node_digest *ret_digest) {
     wire_get_text(&r, digest.http_address, sizeof digest.http_address);
     uint8_t role = wire_get_u8(&r);
     digest.is_ready = wire_get_u8(&r) != 0;
-    digest.disk_is_full = wire_get_u8(&r) != 0;
+    uint8_t space = wire_get_u8(&r);
+    digest.needs_compaction = space == NODE_SPACE_NEEDS_COMPACTION;
+    digest.disk_is_full = space != NODE_SPACE_LEFT && !digest.needs_compaction;
     get_numbers(&r, &digest, basics, COUNT(basics));
     get_trips(&r, &digest);
     digest.has_demand = !r.has_failed && r.len > 0;

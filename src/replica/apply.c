@@ -211,7 +211,7 @@ static uint64_t flush_at_ms(const struct replica *r) {
     /* LMDB reuses the pages that a commit freed only after the next one. While the disk is full
      * there may be no other change that leads to it. */
     bool needs_commit =
-        r->has_freed_pages && (replica__disk_is_tight(r) || r->headroom.step_index != 0);
+        r->has_freed_pages && (replica__disk_is_tight(r) || r->headroom.flush_index != 0);
     if (r->is_flushing || r->install || !(kv_machine_is_dirty(r->machine) || needs_commit))
         return UINT64_MAX;
     if (kv_machine_is_applying(r->machine)) /* a part of an entry is flushed only to free memory */
@@ -260,9 +260,15 @@ void replica__snapshots_serve(struct replica *r) {
     }
 }
 
+void replica__state_stored(struct replica *r, const struct kv_meta *meta) {
+    r->flushed_index = meta->applied_index;
+    r->freed_revision =
+        meta->sweep_revision != 0 ? meta->sweep_revision - 1 : meta->compact_revision;
+}
+
 void replica__flush_done(struct replica *r, struct replica_flush *flush) {
     r->state_has_room = flush->has_room;
-    r->state_room = flush->room;
+    replica__state_measured(r, flush->room);
     r->status.state_file_bytes = flush->file_bytes;
     if (flush->status == STATUS_DISK_FULL) {
         r->is_flush_stuck = true;
@@ -271,7 +277,7 @@ void replica__flush_done(struct replica *r, struct replica_flush *flush) {
     }
     CHECK(flush->status == STATUS_OK);
     r->has_progressed = true;
-    raft_index index = flush->flush->meta.applied_index;
+    const struct kv_meta meta = flush->flush->meta;
     bool has_records = flush->flush->bytes > 0;
     enum status status =
         flush->is_done
@@ -280,7 +286,7 @@ void replica__flush_done(struct replica *r, struct replica_flush *flush) {
     if (status == STATUS_STALE)
         return;
     if (status != STATUS_OK)
-        r->ports->fail(r->ports->context, status, index);
+        r->ports->fail(r->ports->context, status, meta.applied_index);
     if (!flush->is_done) {
         r->ports->state.flush(r->ports->state.context, flush);
         return;
@@ -288,12 +294,14 @@ void replica__flush_done(struct replica *r, struct replica_flush *flush) {
     kv_machine_grow(r->machine, flush->growth_bytes);
     r->is_flushing = false;
     r->has_freed_pages = has_records;
-    r->flushed_index = index;
+    replica__state_stored(r, &meta);
     replica__snapshots_serve(r);
 }
 
-void replica_rebase(struct replica *r, struct kv_base base, uint64_t file_bytes) {
+void replica_rebase(struct replica *r, struct kv_base base, uint64_t file_bytes,
+                    struct kv_room room) {
     kv_machine_rebase(r->machine, base);
+    replica__state_measured(r, room);
     r->status.state_file_bytes = file_bytes;
     r->published_ms = 0; /* the client asks for the new size next */
     replica__publish(r);

@@ -8,11 +8,52 @@
 /* Until the other members have flushed a compaction and reported their space. */
 #define QUORUM_REPORT_MS 2000
 
+/* A record may take this many times its size in pages. */
+#define PAGE_FACTOR 2
+
+/* The space for the smallest backlog of unflushed writes, as a share of the capacity. */
+#define SLACK_DIVISOR 32
 #define SLACK_BYTES_MAX (512 * KIB)
+
+/* A compaction frees this share of the state more than is missing, so that it serves many writes. */
+#define MARGIN_DIVISOR 256
+
+/* The disk space that is kept for the next growth of the state file, as a share of the state. */
+#define GROWTH_DIVISOR 16
 #define GROWTH_BYTES_MAX (8 * MIB)
+
+/* A defragmentation rewrites the whole state, so it must free this share of it. The smaller share
+ * is enough if puts would otherwise fail. */
+#define YIELD_DIVISOR 8
+#define LAST_YIELD_DIVISOR 20
+
+/* The pause after a failed defragmentation, plus a multiple of the time that it wasted. */
+#define DEFRAGMENT_RETRY_MS 5000
+#define DEFRAGMENT_RETRY_FACTOR 10
+
+/* In a large store, the steps take longer than a client waits. So a write that has waited this long
+ * may exceed the quota, by up to this share of it. The delay keeps writes from outrunning a step. */
+#define OVERDRAFT_DELAY_MS 500
+#define OVERDRAFT_DIVISOR 32
+
+/* Bounds on what the state needs for a key besides its name and value, and for a tombstone. */
+#define KEY_OVERHEAD_BYTES_MIN 48
+#define TOMBSTONE_BYTES_MAX (4 * KIB)
+
+_Static_assert(100 - 100 / EARLY_DIVISOR >= KV_ROOM_NEAR_QUOTA_PERCENT,
+               "the store estimates its fragmentation before space gets short");
+_Static_assert(YIELD_DIVISOR < LAST_YIELD_DIVISOR && LAST_YIELD_DIVISOR < OVERDRAFT_DIVISOR,
+               "every defragmentation repays the overdraft");
+_Static_assert(OVERDRAFT_DELAY_MS < REQUEST_WAIT_MS_MAX, "a delayed write can still commit");
+
+/* ---- The space, as of the last flush --------------------------------------------------------- */
 
 static uint64_t excess(uint64_t bytes, uint64_t limit) {
     return bytes > limit ? bytes - limit : 0;
+}
+
+static uint64_t quota_bytes(const struct replica *r) {
+    return r->state_room.quota_bytes > 0 ? r->state_room.quota_bytes : UINT64_MAX;
 }
 
 bool replica__quota_is_unknown(const struct replica *r) {
@@ -20,78 +61,154 @@ bool replica__quota_is_unknown(const struct replica *r) {
 }
 
 bool replica__is_over_quota(const struct replica *r) {
-    return r->state_room.quota_bytes > 0 && r->state_room.used_bytes > r->state_room.quota_bytes;
+    return r->state_room.used_bytes > quota_bytes(r);
 }
 
-const char *replica__disk_refusal(const struct replica *r) {
-    if (replica__is_over_quota(r))
-        return "the storage quota is exceeded: delete keys (`phalanx du` lists the largest) or "
-               "raise STATE_MAX_MB, and `ulimit -v` if it is set";
-    if (r->is_quorum_full && !replica__disk_is_full(r))
-        return "most members have exceeded their storage quota or filled their volume: see "
-               "`phalanx doctor` and `phalanx du`";
-    return "the disk is nearly full";
-}
-
-/* As of the last flush. The store counts only half of the disk's space, as records waste some.
- * Large values cannot use scattered free pages. The file's next growth must leave the log space. */
-static uint64_t capacity_bytes(const struct replica *r, bool is_large) {
+/* The store reports the disk's space in bytes of records. Large values cannot use scattered free
+ * pages. The file's next growth must leave the log space. */
+static uint64_t volume_bytes(const struct replica *r, bool is_large) {
     const struct kv_room *room = &r->state_room;
-    uint64_t quota = room->quota_bytes > 0 ? room->quota_bytes : UINT64_MAX;
     uint64_t disk = is_large ? room->large_bytes : room->bytes;
-    uint64_t kept = ROOM_BYTES_MIN + least(room->used_bytes / 16, GROWTH_BYTES_MAX);
-    return disk > 0 ? least(quota, room->used_bytes + 2 * excess(disk, kept)) : quota;
+    uint64_t kept = ROOM_BYTES_MIN + least(room->used_bytes / GROWTH_DIVISOR, GROWTH_BYTES_MAX);
+    return disk > 0 ? room->used_bytes + PAGE_FACTOR * excess(disk, kept) : UINT64_MAX;
 }
 
-/* The space for the smallest backlog. Without it, each write would await a flush. */
+static uint64_t capacity_bytes(const struct replica *r, bool is_large) {
+    return least(quota_bytes(r), volume_bytes(r, is_large));
+}
+
+/* Without the slack, each write would await a flush. */
 static uint64_t slack_bytes(const struct replica *r) {
-    return least(SLACK_BYTES_MAX, capacity_bytes(r, false) / 32);
+    return least(SLACK_BYTES_MAX, capacity_bytes(r, false) / SLACK_DIVISOR);
 }
 
-/* How much the state must shrink for a write of this size, which may take twice that in pages. */
+/* How much the state must shrink for a write of this size. */
 static uint64_t missing_bytes(const struct replica *r, uint64_t size, uint64_t margin) {
-    return excess(r->state_room.used_bytes + 2 * size + margin,
+    return excess(r->state_room.used_bytes + PAGE_FACTOR * size + margin,
                   capacity_bytes(r, size > LARGE_BYTES));
 }
 
-static uint64_t backlog_bytes_max(const struct replica *r) {
-    uint64_t capacity = replica__quota_is_unknown(r) ? 0 : capacity_bytes(r, true);
-    return (slack_bytes(r) + excess(capacity, r->state_room.used_bytes + 2 * slack_bytes(r))) / 2;
+static uint64_t backlog_bytes(const struct replica *r) {
+    return r->pending_log.payload_bytes + kv_machine_unflushed_bytes(r->machine);
 }
 
-/* Only the default retention gives way. One that an operator chose never does. */
+/* The backlog may fill the free space except for the slack, and may always take as much as that. */
+static uint64_t backlog_bytes_max(const struct replica *r) {
+    uint64_t capacity = replica__quota_is_unknown(r) ? 0 : capacity_bytes(r, true);
+    uint64_t slack = slack_bytes(r);
+    uint64_t free_bytes = excess(capacity, r->state_room.used_bytes + slack);
+    return (free_bytes > slack ? free_bytes : slack) / PAGE_FACTOR;
+}
+
+static uint64_t defragmented_bytes(const struct replica *r) {
+    CHECK(r->state_room.fragmented_bytes <= r->state_room.used_bytes);
+    return r->state_room.used_bytes - r->state_room.fragmented_bytes;
+}
+
+/* The space that a running defragmentation frees counts as free. */
+static bool is_within_overdraft(const struct replica *r, uint64_t added_bytes) {
+    bool is_copying = r->headroom.step == HEADROOM_DEFRAGMENTING;
+    uint64_t bytes = is_copying ? defragmented_bytes(r) : r->state_room.used_bytes;
+    return excess(bytes + added_bytes, quota_bytes(r)) <= quota_bytes(r) / OVERDRAFT_DIVISOR;
+}
+
+bool replica__needs_compaction(const struct replica *r) {
+    return !is_within_overdraft(r, 0);
+}
+
+/* ---- What can free space --------------------------------------------------------------------- */
+
+bool replica_compacts_early(const struct replica *r) {
+    return r->config.history_ms > 0 && r->config.history_revisions == 0 &&
+           !r->config.is_history_fixed;
+}
+
 static bool has_history(const struct replica *r) {
     const struct kv_meta *meta = kv_machine_meta(r->machine);
-    if (r->config.history_ms == 0 || r->config.history_revisions > 0 || r->config.is_history_fixed)
+    if (!replica_compacts_early(r))
         return false;
     return meta->sweep_revision != 0 ||
            (meta->version_count > meta->key_count && meta->compact_revision < meta->revision &&
             r->headroom.searched_revision < meta->revision);
 }
 
+static bool has_unflushed_compaction(const struct replica *r) {
+    return r->freed_revision < kv_machine_meta(r->machine)->compact_revision;
+}
+
+/* Tombstones at the newest revision outlast every compaction. If they are what exceeds the quota,
+ * only a put can help: it creates the revision that a compaction needs to remove them. */
+static bool fits_without_last_tombstones(const struct replica *r, uint64_t size) {
+    const struct kv_meta *meta = kv_machine_meta(r->machine);
+    if (meta->deleted_count == 0 || r->freed_revision < meta->revision)
+        return false;
+    uint64_t overhead = excess(r->state_room.used_bytes, meta->key_value_bytes);
+    uint64_t each = least(overhead / (meta->key_count + meta->deleted_count), TOMBSTONE_BYTES_MAX);
+    return missing_bytes(r, size, 0) <= each * meta->deleted_count;
+}
+
+/* While history remains, compaction adds to the yield, so fewer copies are needed. */
+static bool defragmentation_pays(const struct replica *r) {
+    const struct kv_room *room = &r->state_room;
+    bool is_short = room->used_bytes + room->used_bytes / EARLY_DIVISOR > quota_bytes(r);
+    bool is_last_resort = replica__is_over_quota(r) || (is_short && !has_history(r));
+    uint64_t yield_min = room->used_bytes / (is_last_resort ? LAST_YIELD_DIVISOR : YIELD_DIVISOR);
+    return room->fragmented_bytes > yield_min && defragmented_bytes(r) < room->quota_bytes;
+}
+
+enum node_defragment_obstacle replica__defragment_obstacle(const struct replica *r) {
+    if (r->headroom.step == HEADROOM_DEFRAGMENTING || !defragmentation_pays(r))
+        return NODE_DEFRAGMENT_UNHINDERED;
+    if (!r->ports->snapshots.defragment)
+        return NODE_DEFRAGMENT_OFF;
+    if (!r->state_room.has_space_for_copy)
+        return NODE_DEFRAGMENT_NO_SPACE;
+    return r->now_ms < r->headroom.retry_at_ms ? NODE_DEFRAGMENT_FAILED
+                                               : NODE_DEFRAGMENT_UNHINDERED;
+}
+
+static bool can_defragment(const struct replica *r) {
+    return defragmentation_pays(r) && replica__defragment_obstacle(r) == NODE_DEFRAGMENT_UNHINDERED;
+}
+
+static bool can_free_space(const struct replica *r) {
+    return r->headroom.step != HEADROOM_IDLE || has_history(r) || has_unflushed_compaction(r) ||
+           can_defragment(r);
+}
+
+bool replica__quota_is_exhausted(const struct replica *r) {
+    if (!replica__is_over_quota(r))
+        return false;
+    const struct kv_meta *meta = kv_machine_meta(r->machine);
+    uint64_t live_bytes_min = meta->key_value_bytes + meta->key_count * KEY_OVERHEAD_BYTES_MIN;
+    return live_bytes_min > quota_bytes(r) ||
+           !(can_free_space(r) || fits_without_last_tombstones(r, 0));
+}
+
+/* ---- Compaction ------------------------------------------------------------------------------ */
+
 /* Deletes can cause this state by their tombstones alone, and must not lose their undo to it. */
-static bool has_alarm(const struct replica *r) {
-    return replica__is_over_quota(r) || r->is_quorum_full;
+static bool is_over_limit(const struct replica *r) {
+    return replica__is_over_quota(r) || r->quorum_space != NODE_SPACE_LEFT;
 }
 
 /* An operator asks for space too, by disarming the alarm or deleting from a store of live keys. */
 void replica__headroom_note(struct replica *r, const struct kv_request *request) {
-    bool ends_alarm = has_alarm(r) && (request->operation == KV_ALARM || !has_history(r));
-    size_t size = kv_request_is_freeing(request) ? ends_alarm : kv_command_size(request);
+    bool asks = is_over_limit(r) && (request->operation == KV_ALARM || !has_history(r));
+    size_t size = kv_request_is_freeing(request) ? asks : kv_command_size(request);
     r->headroom.asked_bytes += excess(size, r->headroom.asked_bytes);
 }
 
 /* What to free, and up to which revision. */
 static enum status find_need(struct replica *r, uint64_t *ret_bytes, int64_t *ret_last) {
     const struct replica_headroom *h = &r->headroom;
-    uint64_t margin = slack_bytes(r) + r->state_room.used_bytes / 256;
+    uint64_t margin = slack_bytes(r) + r->state_room.used_bytes / MARGIN_DIVISOR;
     uint64_t early = r->state_room.used_bytes / EARLY_DIVISOR;
     uint64_t bytes =
         missing_bytes(r, h->asked_bytes, PLANTED(recent_history_goes_early) ? 2 * early : margin);
-    if (bytes == 0 && r->is_quorum_full && r->now_ms >= h->reported_at_ms)
+    if (bytes == 0 && r->quorum_space != NODE_SPACE_LEFT && r->now_ms >= h->reported_at_ms)
         bytes = early + 1; /* the others do not report how much they lack */
-    bool is_volume_full = replica__disk_is_full(r) && !replica__is_over_quota(r);
-    bool is_recent_needed = bytes > 0 && (h->asked_bytes > 0 || is_volume_full);
+    bool is_recent_needed = bytes > 0 && (h->asked_bytes > 0 || replica__volume_is_full(r));
     if (!is_recent_needed)
         bytes += excess(missing_bytes(r, h->asked_bytes, early), bytes);
     *ret_bytes = bytes > 0 ? bytes + margin : 0;
@@ -101,10 +218,11 @@ static enum status find_need(struct replica *r, uint64_t *ret_bytes, int64_t *re
     return replica__revision_of_age(r, RECENT_MS, ret_last);
 }
 
-/* Returns whether there is more to do. A flush alone may end the shortage, so it comes first. */
-static bool take_step(struct replica *r, bool is_measured) {
+/* Enters MEASURING or COMPACTING if history can give way. Returns whether there is more to do. */
+static bool plan_compaction(struct replica *r, bool is_measured) {
     const struct kv_meta *meta = kv_machine_meta(r->machine);
     struct replica_headroom *h = &r->headroom;
+    CHECK(h->step == HEADROOM_IDLE && replica_leads(r) && replica_compacts_early(r));
     struct kv_request request = replica__own_command(r, KV_COMPACT);
     uint64_t bytes;
     int64_t last;
@@ -114,57 +232,158 @@ static bool take_step(struct replica *r, bool is_measured) {
                                             &request.revision);
     if (status != STATUS_OK)
         r->ports->fail(r->ports->context, status, meta->applied_index);
+    CHECK(request.revision == 0 || request.revision > meta->compact_revision);
     if (bytes == 0 || (request.revision == 0 && meta->sweep_revision == 0))
         return bytes > 0 && h->searched_revision < last;
     if (is_measured && replica__propose(r, &request, NULL) != STATUS_OK)
         return false;
     r->status.early_compactions_total += is_measured;
-    h->step_index = raft_status(r->raft)->last_index;
-    h->has_compacted = is_measured;
+    h->step = is_measured ? HEADROOM_COMPACTING : HEADROOM_MEASURING;
+    h->flush_index = raft_status(r->raft)->last_index;
     return true;
 }
 
-void replica__headroom_tend(struct replica *r) {
+/* Whether MEASURING or COMPACTING has ended. The pages that a flush frees count only after the next
+ * flush. */
+static bool follow_flushes(struct replica *r) {
     struct replica_headroom *h = &r->headroom;
+    CHECK(h->flush_index != 0 && replica_leads(r));
     raft_index last = raft_status(r->raft)->last_index;
-    bool has_step = h->step_index != 0;
     bool is_sweeping = kv_machine_meta(r->machine)->sweep_revision != 0;
-    if (has_step && h->has_compacted)
+    if (h->step == HEADROOM_COMPACTING)
         h->reported_at_ms = r->now_ms + QUORUM_REPORT_MS;
-    h->step_index = has_step && is_sweeping ? last + 1 : least(h->step_index, last);
-    if (has_step && r->flushed_index < h->step_index + r->has_freed_pages)
-        return; /* the pages that a flush frees count only after the next one */
-    h->step_index = 0;
-    bool is_asked = h->asked_bytes > 0 || replica__disk_is_full(r) || r->is_quorum_full;
-    bool goes_on =
-        is_asked && r->writes == NODE_WRITES_OPEN && has_history(r) && take_step(r, has_step);
-    if (goes_on || has_step) /* to continue, or to resume the writes that wait */
-        r->retry_ms = r->now_ms;
-    if (!goes_on && !has_alarm(r))
-        h->asked_bytes = 0;
+    h->flush_index = is_sweeping ? last + 1 : least(h->flush_index, last);
+    return r->flushed_index >= h->flush_index + r->has_freed_pages;
 }
 
 /* During a long sweep, flushes let the waiting writes continue. */
 bool replica__headroom_wants_flush(const struct replica *r) {
     bool is_swept = kv_machine_meta(r->machine)->sweep_revision == 0;
-    if (r->headroom.step_index != 0 && (is_swept || !TAILQ_EMPTY(&r->waiting)))
+    bool has_waiting = !TAILQ_EMPTY(&r->waiting);
+    if (r->headroom.flush_index != 0 && (is_swept || has_waiting))
         return true;
-    return !replica__is_over_quota(r) &&
+    if (has_unflushed_compaction(r) && is_swept && has_waiting)
+        return true;
+    return !replica__is_over_quota(r) && /* at half the limit, so that writes go on meanwhile */
            kv_machine_unflushed_bytes(r->machine) > backlog_bytes_max(r) / 2;
 }
 
-/* A step that is stuck itself makes nobody wait. */
-bool replica__headroom_is_coming(const struct replica *r, const struct kv_request *request) {
-    if (kv_request_is_freeing(request) || !r->log_has_room || r->is_flush_stuck)
-        return false;
-    bool may_free = r->headroom.step_index != 0 || has_history(r);
-    if (r->is_quorum_full)
-        return may_free || r->now_ms < r->headroom.reported_at_ms;
-    return may_free && missing_bytes(r, kv_command_size(request), slack_bytes(r)) > 0;
+/* ---- The steps ------------------------------------------------------------------------------- */
+
+static void become_idle(struct replica *r) {
+    CHECK(r->headroom.step != HEADROOM_IDLE);
+    r->headroom.step = HEADROOM_IDLE;
+    r->headroom.flush_index = 0;
+    r->retry_ms = r->now_ms; /* to resume the writes that wait */
 }
 
-bool replica__headroom_delays(const struct replica *r, const struct kv_request *request) {
-    uint64_t backlog = r->pending_log.payload_bytes + kv_machine_unflushed_bytes(r->machine);
-    return (backlog > backlog_bytes_max(r) && !kv_request_is_freeing(request)) ||
-           replica__headroom_is_coming(r, request);
+static void begin_defragmentation(struct replica *r) {
+    CHECK(r->headroom.step == HEADROOM_IDLE && !replica__quota_is_unknown(r));
+    r->headroom.step = HEADROOM_DEFRAGMENTING;
+    r->headroom.begun_at_ms = r->now_ms;
+    enum status status = r->ports->snapshots.defragment(r->ports->snapshots.context);
+    if (status != STATUS_OK)
+        replica_defragment_done(r, status);
+}
+
+void replica_defragment_done(struct replica *r, enum status status) {
+    struct replica_headroom *h = &r->headroom;
+    CHECK(h->step == HEADROOM_DEFRAGMENTING && h->begun_at_ms <= r->now_ms);
+    uint64_t took_ms = r->now_ms - h->begun_at_ms;
+    if (status != STATUS_OK)
+        h->retry_at_ms = r->now_ms + DEFRAGMENT_RETRY_MS + DEFRAGMENT_RETRY_FACTOR * took_ms;
+    become_idle(r);
+}
+
+static void begin_step(struct replica *r, bool leads, bool is_measured) {
+    struct replica_headroom *h = &r->headroom;
+    bool is_asked = h->asked_bytes > 0 || is_over_limit(r) || replica__volume_is_full(r);
+    bool may_compact = leads && is_asked && r->writes == NODE_WRITES_OPEN && has_history(r);
+    if (can_defragment(r) && !r->is_stopping)
+        begin_defragmentation(r);
+    else if (may_compact && plan_compaction(r, is_measured))
+        r->retry_ms = r->now_ms; /* to continue */
+    else if (!leads || !is_over_limit(r))
+        h->asked_bytes = 0;
+}
+
+void replica__headroom_tend(struct replica *r) {
+    const struct replica_headroom *h = &r->headroom;
+    bool leads = replica_leads(r) && !r->is_stopping;
+    switch (h->step) {
+    case HEADROOM_IDLE: begin_step(r, leads, false); break;
+    case HEADROOM_MEASURING:
+    case HEADROOM_COMPACTING:
+        if (leads && !follow_flushes(r))
+            break;
+        become_idle(r);
+        begin_step(r, leads, true);
+        break;
+    case HEADROOM_DEFRAGMENTING: break; /* until replica_defragment_done() */
+    }
+    bool awaits_flush = h->step == HEADROOM_MEASURING || h->step == HEADROOM_COMPACTING;
+    CHECK(awaits_flush == (h->flush_index != 0));
+    CHECK(leads || !awaits_flush);
+}
+
+/* ---- Clients' writes ------------------------------------------------------------------------- */
+
+/* A step that is stuck itself makes nobody wait. */
+static bool waits_for_step(const struct replica *r, uint64_t size) {
+    if (!r->log_has_room || r->is_flush_stuck)
+        return false;
+    if (r->quorum_space != NODE_SPACE_LEFT)
+        return can_free_space(r) || r->now_ms < r->headroom.reported_at_ms;
+    return missing_bytes(r, size, slack_bytes(r)) > 0 && can_free_space(r);
+}
+
+/* Only the quota can be overdrawn, never a disk. */
+static bool may_overdraw(const struct replica *r, uint64_t size) {
+    uint64_t added = PAGE_FACTOR * (backlog_bytes(r) + size);
+    return r->headroom.step != HEADROOM_IDLE && !replica__quota_is_unknown(r) &&
+           is_within_overdraft(r, added) && replica__volumes_take(r, size) &&
+           r->state_room.used_bytes + added + slack_bytes(r) <= volume_bytes(r, size > LARGE_BYTES);
+}
+
+static bool needs_new_revision(const struct replica *r, uint64_t size) {
+    return is_over_limit(r) && fits_without_last_tombstones(r, size) &&
+           !replica__volume_is_full(r) && r->quorum_space != NODE_SPACE_FULL;
+}
+
+static enum headroom_decision decide_by_space(const struct replica *r, uint64_t size) {
+    if (needs_new_revision(r, size)) {
+        raft_index applied = kv_machine_meta(r->machine)->applied_index;
+        return applied == raft_status(r->raft)->last_index ? HEADROOM_ACCEPT : HEADROOM_WAIT;
+    }
+    if (waits_for_step(r, size))
+        return HEADROOM_WAIT;
+    if (replica__is_over_quota(r) || !replica__volumes_take(r, size))
+        return HEADROOM_REFUSE;
+    return backlog_bytes(r) > backlog_bytes_max(r) ? HEADROOM_WAIT : HEADROOM_ACCEPT;
+}
+
+enum headroom_decision replica__headroom_decide(struct replica *r,
+                                                struct replica_request *request) {
+    if (kv_request_is_freeing(request->request))
+        return HEADROOM_ACCEPT; /* deletes have a reserve of their own, and free space */
+    uint64_t size = kv_command_size(request->request);
+    enum headroom_decision decision = decide_by_space(r, size);
+    if (decision != HEADROOM_WAIT)
+        return decision;
+    if (request->overdraws_at_ms == 0)
+        request->overdraws_at_ms = r->now_ms + OVERDRAFT_DELAY_MS;
+    if (r->now_ms >= request->overdraws_at_ms)
+        return may_overdraw(r, size) ? HEADROOM_ACCEPT : HEADROOM_WAIT;
+    r->retry_ms = least(r->retry_ms, request->overdraws_at_ms);
+    return HEADROOM_WAIT;
+}
+
+const char *replica__disk_refusal(const struct replica *r) {
+    if (replica__is_over_quota(r))
+        return "the storage quota is exceeded: delete keys (`phalanx du` lists the largest) or "
+               "raise STATE_MAX_MB, and `ulimit -v` if it is set";
+    if (r->quorum_space != NODE_SPACE_LEFT && !replica__disk_is_full(r))
+        return "most members have exceeded their storage quota or filled their volume: see "
+               "`phalanx doctor` and `phalanx du`";
+    return "the disk is nearly full";
 }

@@ -1,9 +1,19 @@
-/* Keeps the state below its quota and the end of its disk, for as long as history can give way.
+/* Keeps the state below its quota and the end of its disk, for as long as its live data fits.
  *
  * The headroom is the space that the state can still take. Only a flush measures it, so near the
- * limit flushes come early, and writes wait for them. While it is short, the leader repeats one
- * step: it flushes, then compacts as much of the oldest history as is missing. Recent history goes
- * only for a write that does not fit, and that write waits for it. */
+ * limit flushes come early, and writes wait for them. While it is short, a node repeats these steps:
+ *
+ *     DEFRAGMENTING <──> IDLE ──> MEASURING ──> COMPACTING ──┐
+ *                         ^           │           │   ^      │
+ *                         └───────────┴───────────┘   └──────┘
+ *
+ * MEASURING      The leader flushes, because that alone may end the shortage.
+ * COMPACTING     The leader has compacted as much of the oldest history as is missing, and flushes
+ *                again. Recent history goes only for a write that does not fit.
+ * DEFRAGMENTING  Compaction has left gaps in pages instead of freeing them, so the node copies its
+ *                state. Each member decides that for itself, and a leader compacts nothing meanwhile.
+ *
+ * A write that does not fit waits for these steps. A node counts as full only if none can help. */
 #ifndef PHALANX_REPLICA_HEADROOM_H
 #define PHALANX_REPLICA_HEADROOM_H
 
@@ -13,16 +23,31 @@
 bool replica__quota_is_unknown(const struct replica *r);
 bool replica__is_over_quota(const struct replica *r);
 
-/* Why replica__disk_takes() refuses a write, for its client. */
-const char *replica__disk_refusal(const struct replica *r);
+/* The state exceeds its quota, and no step can change that. */
+bool replica__quota_is_exhausted(const struct replica *r);
 
-/* The leader notes each write before it proposes or refuses it, and tends the step in each run. */
+/* The state exceeds its quota by so much that the leader should compact for this member. */
+bool replica__needs_compaction(const struct replica *r);
+
+/* Why a defragmentation that is due does not run. */
+enum node_defragment_obstacle replica__defragment_obstacle(const struct replica *r);
+
+/* The leader notes each write before it proposes or refuses it. Every member tends its step in each
+ * run. */
 void replica__headroom_note(struct replica *r, const struct kv_request *request);
 void replica__headroom_tend(struct replica *r);
 bool replica__headroom_wants_flush(const struct replica *r);
 
-/* Whether a write waits for a compaction; whether it waits for that or for a flush. */
-bool replica__headroom_is_coming(const struct replica *r, const struct kv_request *request);
-bool replica__headroom_delays(const struct replica *r, const struct kv_request *request);
+enum headroom_decision {
+    HEADROOM_ACCEPT,
+    HEADROOM_WAIT, /* for a flush or a step */
+    HEADROOM_REFUSE,
+};
+
+/* What the leader does with a client's write. It asks again in each run while the write waits. */
+enum headroom_decision replica__headroom_decide(struct replica *r, struct replica_request *request);
+
+/* Why a write is refused for lack of space, for its client. */
+const char *replica__disk_refusal(const struct replica *r);
 
 #endif

@@ -32,7 +32,7 @@ void replica__try_propose(struct replica *r, const struct kv_request *request) {
 /* ---- History ------------------------------------------------------------------------------- */
 
 bool replica__space_is_short(const struct replica *r) {
-    return replica__disk_is_tight(r) || r->is_quorum_full;
+    return replica__disk_is_tight(r) || r->quorum_space != NODE_SPACE_LEFT;
 }
 
 /* Logged time has a resolution of one minute, and the first minute leaves no mark. */
@@ -76,7 +76,7 @@ static uint64_t sweep_ms(const struct replica *r) {
     if (meta->sweep_revision == 0 || is_under_way)
         return UINT64_MAX;
     bool is_urgent =
-        replica__space_is_short(r) || r->headroom.step_index != 0 || r->now_ms < r->sweep_hurry_ms;
+        replica__space_is_short(r) || r->headroom.flush_index != 0 || r->now_ms < r->sweep_hurry_ms;
     uint64_t longer_ms =
         least(writes * SWEEP_PAUSE_MS, SWEEP_PAUSE_FACTOR * r->swept_apply_us / 1000);
     if (r->swept_apply_us >= SLOW_SWEEP_US && writes > longer_ms)
@@ -99,12 +99,10 @@ static void sweep(struct replica *r) {
 /* ---- Both ---------------------------------------------------------------------------------- */
 
 void replica__housekeep(struct replica *r) {
-    if (!replica_leads(r) || r->is_stopping) {
-        r->headroom = (struct replica_headroom){0};
-        return;
-    }
-    replica__choose_token_key(r);
     replica__headroom_tend(r);
+    if (!replica_leads(r) || r->is_stopping)
+        return;
+    replica__choose_token_key(r);
     compact(r);
     sweep(r);
 }

@@ -181,7 +181,7 @@ static void replace_machine(struct replica *r, const struct replica_install *ins
     enum status status = kv_machine_new(&config, &r->machine);
     if (status != STATUS_OK)
         r->ports->fail(r->ports->context, status, install->index);
-    r->flushed_index = install->index;
+    replica__state_stored(r, kv_machine_meta(r->machine));
     replica__tell_members(r);
     replica__tell_auth(r);
     replica__tell_revocations(r);

@@ -51,13 +51,22 @@ struct replica_gate {
 /* Values above this size have pages of their own in the state, side by side. */
 #define LARGE_BYTES 1500
 
-/* The leader's state for headroom.h. */
+/* headroom.h describes these states. */
+enum headroom_step {
+    HEADROOM_IDLE,
+    HEADROOM_MEASURING,
+    HEADROOM_COMPACTING,
+    HEADROOM_DEFRAGMENTING,
+};
+
 struct replica_headroom {
-    raft_index step_index;     /* the step ends once this is flushed; 0: no step is in progress */
-    bool has_compacted;        /* in that step; otherwise it only measures */
+    enum headroom_step step;
+    raft_index flush_index;    /* MEASURING and COMPACTING end once this is flushed; otherwise 0 */
     uint64_t asked_bytes;      /* the largest write that may still lack space */
     int64_t searched_revision; /* a compaction up to here would free nothing */
-    uint64_t reported_at_ms;   /* from then on, `is_quorum_full` reflects the last compaction */
+    uint64_t reported_at_ms;   /* from then on, `quorum_space` reflects the last compaction */
+    uint64_t begun_at_ms;      /* when the last defragmentation began */
+    uint64_t retry_at_ms;      /* if that one failed, the next may begin then */
 };
 
 struct replica {
@@ -133,6 +142,7 @@ struct replica {
     raft_index commit_to; /* apply up to here, as the last raft_ready() said */
     bool has_progressed;  /* this run applied or flushed something */
     raft_index flushed_index;
+    int64_t freed_revision; /* the flushed state lacks what a compaction up to here removes */
     struct replica_flush flush;
     bool is_flush_stuck;     /* came back with STATUS_DISK_FULL */
     bool is_flushing;        /* with the state writer, or stuck */
@@ -155,6 +165,7 @@ struct replica {
     /* The disk. */
     struct replica_room room;
     bool is_checking_room;
+    bool is_room_outdated; /* the state was measured again since that check began */
     bool log_has_room;
     bool state_has_room;
     struct kv_room log_room; /* valid while log_has_room; state_room likewise */
@@ -166,7 +177,7 @@ struct replica {
     bool is_flush_asked;    /* a base of the backup waits for one */
     uint64_t wall_at_ms;    /* the date of new commands; 0: none */
     enum node_writes writes;
-    bool is_quorum_full;    /* too few voters have disk space for clients' writes */
+    enum node_space quorum_space;
     uint64_t disk_retry_ms; /* when to retry what is stuck */
     bool is_told_full;      /* what the Raft engine was last told */
     bool is_told_damaged;
@@ -299,14 +310,17 @@ void replica__cut(struct replica *r);
 void replica__cut_done(struct replica *r, struct replica_cut *cut);
 void replica__disk_retry(struct replica *r);
 void replica__room(struct replica *r, const struct replica_room *room);
+void replica__state_measured(struct replica *r, struct kv_room room); /* by a flush or a copy */
+bool replica__volume_is_full(const struct replica *r);
+/* The volume is full, or the quota is exhausted: this node would refuse a put. */
 bool replica__disk_is_full(const struct replica *r);
 /* Whether writes are refused for want of disk space, or soon will be. Then the replica measures the
  * space again and again, and flushes and cuts at once, as both may free some. */
 bool replica__disk_is_tight(const struct replica *r);
 /* The same of this node, or of so many others that clients' writes are refused. */
 bool replica__space_is_short(const struct replica *r);
-/* Whether there is disk space for a client's write, after everything that is under way. */
-bool replica__disk_takes(const struct replica *r, const struct kv_request *request);
+/* Whether this node and a quorum have disk space for a command, after all writes in flight. */
+bool replica__volumes_take(const struct replica *r, uint64_t size);
 
 /* apply.c */
 void replica__apply(struct replica *r);
@@ -316,6 +330,7 @@ void replica__tell_auth(struct replica *r);    /* likewise, if it has changed */
 void replica__tell_revocations(struct replica *r);
 void replica__flush(struct replica *r);
 void replica__flush_done(struct replica *r, struct replica_flush *flush);
+void replica__state_stored(struct replica *r, const struct kv_meta *meta); /* it is on the disk */
 uint64_t replica__flush_deadline_ms(const struct replica *r);
 void replica__snapshot(struct replica *r, struct replica_snapshot *snapshot);
 void replica__snapshots_serve(struct replica *r); /* those whose index is flushed */

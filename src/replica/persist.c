@@ -32,7 +32,7 @@ void replica__batch_submit(struct replica *r, const struct raft_batch *raft) {
         .entry_count = count,
         .is_essential = raft->has_hard_state || raft->has_own || raft->truncate_from != 0,
     };
-    batch->log.is_freeing = replica__disk_is_full(r) && is_freeing(&batch->log);
+    batch->log.is_freeing = replica__volume_is_full(r) && is_freeing(&batch->log);
     batch->is_busy = true;
     batch->void_from = 0;
     if (raft->has_hard_state)
@@ -186,7 +186,7 @@ static bool is_short(uint64_t room_bytes) {
     return room_bytes != 0 && room_bytes < ROOM_BYTES_MIN;
 }
 
-bool replica__disk_is_full(const struct replica *r) {
+bool replica__volume_is_full(const struct replica *r) {
     bool is_full = !r->log_has_room || !r->state_has_room || r->is_flush_stuck ||
                    is_short(r->log_room.bytes) || is_short(r->state_room.bytes);
     for (size_t i = 0; i < BATCHES_IN_FLIGHT_MAX; i++)
@@ -194,34 +194,37 @@ bool replica__disk_is_full(const struct replica *r) {
     return is_full;
 }
 
+bool replica__disk_is_full(const struct replica *r) {
+    return replica__volume_is_full(r) || replica__quota_is_exhausted(r);
+}
+
 static bool fits(uint64_t room_bytes, uint64_t bytes) {
     return room_bytes == 0 || bytes <= room_bytes;
 }
 
-bool replica__disk_takes(const struct replica *r, const struct kv_request *request) {
-    if (kv_request_is_freeing(request))
-        return true; /* deletes have a reserve of their own, and free space */
-    size_t size = kv_command_size(request);
+bool replica__volumes_take(const struct replica *r, uint64_t size) {
     uint64_t logged = r->pending_log.payload_bytes + size;
     uint64_t unflushed = logged + kv_machine_unflushed_bytes(r->machine);
     if (size > USUAL_ENTRY_BYTES_MAX && !fits(r->state_room.contiguous_bytes, unflushed))
         return false;
     bool is_large = size > LARGE_BYTES;
-    return !replica__disk_is_full(r) && !r->is_quorum_full && fits(r->log_room.bytes, logged) &&
-           fits(r->state_room.bytes, unflushed) &&
+    return !replica__volume_is_full(r) && r->quorum_space == NODE_SPACE_LEFT &&
+           fits(r->log_room.bytes, logged) && fits(r->state_room.bytes, unflushed) &&
            (!is_large || fits(r->state_room.large_bytes, unflushed));
 }
 
 bool replica__disk_is_tight(const struct replica *r) {
     uint64_t unflushed = r->pending_log.payload_bytes + kv_machine_unflushed_bytes(r->machine);
-    return replica__disk_is_full(r) || is_short(r->state_room.large_bytes) ||
-           is_short(r->log_room.bytes / 2) || !fits(r->state_room.bytes, 2 * unflushed) ||
+    return replica__volume_is_full(r) || replica__is_over_quota(r) ||
+           is_short(r->state_room.large_bytes) || is_short(r->log_room.bytes / 2) ||
+           !fits(r->state_room.bytes, 2 * unflushed) ||
            !fits(r->state_room.large_bytes, 2 * unflushed);
 }
 
 void replica__disk_retry(struct replica *r) {
     if (r->now_ms < r->disk_retry_ms ||
-        !(replica__quota_is_unknown(r) || replica__disk_is_tight(r)))
+        !(replica__quota_is_unknown(r) || replica__disk_is_tight(r) ||
+          replica__defragment_obstacle(r) == NODE_DEFRAGMENT_NO_SPACE))
         return;
     r->disk_retry_ms = r->now_ms + DISK_RETRY_MS;
     resubmit_stuck(r);
@@ -231,6 +234,7 @@ void replica__disk_retry(struct replica *r) {
     }
     if (!r->is_checking_room) {
         r->is_checking_room = true;
+        r->is_room_outdated = false;
         r->ports->state.check_room(r->ports->state.context, &r->room);
     }
 }
@@ -238,9 +242,17 @@ void replica__disk_retry(struct replica *r) {
 void replica__room(struct replica *r, const struct replica_room *room) {
     r->is_checking_room = false;
     r->log_has_room = room->log_has_room;
-    r->state_has_room = room->state_has_room;
     r->log_room = room->log_room;
+    if (r->is_room_outdated)
+        return;
+    r->state_has_room = room->state_has_room;
     r->state_room = room->state_room;
+}
+
+/* A check of the free space returns by way of the log writer, so newer results can overtake it. */
+void replica__state_measured(struct replica *r, struct kv_room room) {
+    r->state_room = room;
+    r->is_room_outdated = true;
 }
 
 /* Only flushed entries are cut: what is not on disk as state must stay on disk as log. Usually some
@@ -297,4 +309,5 @@ void replica__log_replaced(struct replica *r, raft_index index, bool is_kept) {
     }
     r->first_index = index + 1;
     r->state_room.quota_bytes = 0; /* the new state has another size */
+    r->is_room_outdated = true;
 }

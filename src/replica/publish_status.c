@@ -89,6 +89,8 @@ void replica__publish(struct replica *r) {
     count_members(r, &r->status);
     fill_state(r, &r->status);
     r->status.disk_is_full = replica__disk_is_full(r);
+    r->status.needs_compaction = replica__needs_compaction(r);
+    r->status.defragment_obstacle = replica__defragment_obstacle(r);
     r->status.state_bytes_max = r->state_room.quota_bytes;
     r->status.state_used_bytes = replica__is_over_quota(r) ? r->state_room.used_bytes : 0;
     r->status.uptime_ms = r->now_ms - r->started_ms;

@@ -48,7 +48,7 @@ static void init_fields(struct replica *r, const struct replica_config *config) 
     r->earliest_deadline_ms = UINT64_MAX;
     r->retry_ms = UINT64_MAX;
     r->first_index = config->raft.cut_index + 1;
-    r->flushed_index = config->machine.meta.applied_index;
+    replica__state_stored(r, &config->machine.meta);
     r->cut.event.kind = REPLICA_CUT_DONE;
     r->flush.event.kind = REPLICA_FLUSH_DONE;
     r->room.event.kind = REPLICA_ROOM;
@@ -388,8 +388,8 @@ void replica_set_writes(struct replica *r, enum node_writes writes) {
     r->writes = writes;
 }
 
-void replica_set_quorum_room(struct replica *r, bool has_room) {
-    r->is_quorum_full = !has_room;
+void replica_set_quorum_space(struct replica *r, enum node_space space) {
+    r->quorum_space = space;
 }
 
 bool replica_is_stopped(const struct replica *r) {

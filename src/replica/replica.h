@@ -67,6 +67,8 @@ struct replica_request {
     int64_t least_revision;
     /* Not to be forwarded before this moment, as the leader has just sent it back. 0: at once. */
     uint64_t not_before_ms;
+    /* When a write that waits for space may exceed the quota. 0: it has not waited for space. */
+    uint64_t overdraws_at_ms;
 };
 
 /* The replica owns a message from the event until `message_done`. The poster keeps an append's
@@ -288,6 +290,9 @@ struct replica_snapshot_ports {
      * REPLICA_INSTALLED. Meanwhile the log writer has no batch and no cut, and no flush is under
      * way. */
     void (*install)(void *context, struct replica_install *install);
+    /* Start to defragment the state. After STATUS_OK, replica_defragment_done() follows. NULL:
+     * automatic defragmentation is off. */
+    enum status (*defragment)(void *context);
 };
 
 struct replica_change_ports {
@@ -427,10 +432,10 @@ void replica_peer_found(struct replica *replica);
  * they may not read it. Same thread. */
 void replica_send_state(struct replica *replica, raft_id member, raft_index index);
 
-/* Whether enough voters have disk space for clients' writes; true until set. A leader without such
- * a quorum refuses writes. An entry that a quorum cannot write is never committed, and the deletes
+/* The space that a quorum of the voters has; NODE_SPACE_LEFT until set. Otherwise a leader delays
+ * or refuses writes. An entry that a quorum cannot write is never committed, and the deletes
  * behind it, which would free disk space, wait with it. Same thread. */
-void replica_set_quorum_room(struct replica *replica, bool has_room);
+void replica_set_quorum_space(struct replica *replica, enum node_space space);
 
 /* The newest format of commands (kv_format_of_version) that all members know; the newest of all
  * until set. A leader refuses a write that needs a newer one. What it can do without, it does only
@@ -499,6 +504,14 @@ bool replica_hand_over(struct replica *replica);
 bool replica_is_stopped(const struct replica *replica);
 
 /* Continue on a defragmented copy of the state. Same thread, between two runs. */
-void replica_rebase(struct replica *r, struct kv_base base, uint64_t file_bytes);
+void replica_rebase(struct replica *r, struct kv_base base, uint64_t file_bytes,
+                    struct kv_room room);
+
+/* The defragmentation that the replica started has ended. Same thread, between two runs. */
+void replica_defragment_done(struct replica *r, enum status status);
+
+/* Whether this node, as the leader, shortens the history for lack of space. Only the default
+ * retention gives way; one that an operator chose never does. */
+bool replica_compacts_early(const struct replica *r);
 
 #endif

@@ -9,6 +9,8 @@
 #define NEVER UINT64_MAX
 
 #define QUEUED_TOO_LONG "the deadline passed while earlier large writes were applied"
+#define SPACE_WAITED \
+    "the write waited for free space until its deadline: retry it, and see `phalanx doctor`"
 #define LEADER_WAITED \
     "the leader could not accept the request within the deadline: see `phalanx doctor`"
 
@@ -178,14 +180,14 @@ static bool waits_for_versions(const struct replica *r, const struct kv_request 
 }
 
 /* False: the leader has no objection. */
-static bool leader_refuses(struct replica *r, struct replica_request *request) {
+static bool leader_refuses(struct replica *r, struct replica_request *request,
+                           enum headroom_decision space) {
     replica__headroom_note(r, request->request);
     if (!replica__is_known_to_all(r, request->request))
         refuse(
             r, request, STATUS_UNSUPPORTED,
             "a member runs an older version that does not support this: upgrade all members first");
-    else if (!replica__disk_takes(r, request->request) &&
-             !replica__headroom_is_coming(r, request->request))
+    else if (space == HEADROOM_REFUSE)
         refuse(r, request, STATUS_DISK_FULL, replica__disk_refusal(r));
     else if (is_over_budget(r, request->request))
         reply(r, request,
@@ -198,10 +200,12 @@ static bool leader_refuses(struct replica *r, struct replica_request *request) {
 }
 
 bool replica__write_propose(struct replica *r, struct replica_request *request) {
-    if (is_leader(r) && leader_refuses(r, request))
+    enum headroom_decision space =
+        is_leader(r) ? replica__headroom_decide(r, request) : HEADROOM_ACCEPT;
+    if (is_leader(r) && leader_refuses(r, request, space))
         return false;
-    bool is_delayed = is_leader(r) && replica__headroom_delays(r, request->request);
-    enum status status = is_delayed ? STATUS_BUSY : replica__propose(r, request->request, request);
+    enum status status =
+        space == HEADROOM_WAIT ? STATUS_BUSY : replica__propose(r, request->request, request);
     if (status == STATUS_OK) {
         r->status.proposals_total++;
         enlist(r, &r->pending, request);
@@ -219,7 +223,8 @@ static void write_request(struct replica *r, struct replica_request *request) {
     if (is_leader(r) && waits_for_versions(r, request->request)) {
         enlist(r, &r->waiting, request);
     } else if (is_leader(r) && kv_request_may_be_large(request->request) &&
-               !replica__headroom_delays(r, request->request)) { /* or each run measures it */
+               replica__headroom_decide(r, request) !=
+                   HEADROOM_WAIT) { /* or each run measures it */
         enlist(r, &r->unmeasured, request);
         replica__write_queue_run(r);
     } else {
@@ -515,6 +520,24 @@ static void expire_waiting(struct replica *r, struct replica_requests *list, enu
     }
 }
 
+/* etcd's API reports STATUS_UNAVAILABLE as "no leader", which would hide a lack of space. */
+static void expire_unaccepted(struct replica *r) {
+    struct replica_requests expired;
+    take_expired(r, &r->waiting, &expired);
+    struct replica_request *request;
+    while ((request = TAILQ_FIRST(&expired))) {
+        TAILQ_REMOVE(&expired, request, link);
+        if (!replica_leads(r))
+            refuse(r, request, STATUS_UNAVAILABLE, "no leader within the deadline");
+        else if (r->quorum_space == NODE_SPACE_FULL || replica__disk_is_full(r))
+            refuse(r, request, STATUS_DISK_FULL, replica__disk_refusal(r));
+        else if (request->overdraws_at_ms != 0)
+            refuse(r, request, STATUS_DISK_FULL, SPACE_WAITED);
+        else
+            refuse(r, request, STATUS_UNAVAILABLE, LEADER_WAITED);
+    }
+}
+
 /* Their entries may still be applied, but no client waits for them any more. */
 static void abandon_writes(struct replica *r, struct replica_requests *list, enum status status) {
     struct replica_request *request;
@@ -529,10 +552,7 @@ void replica__requests_expire(struct replica *r) {
     if (r->now_ms < r->earliest_deadline_ms)
         return;
     r->earliest_deadline_ms = UINT64_MAX;
-    if (replica_leads(r) && (r->is_quorum_full || replica__disk_is_full(r)))
-        expire_waiting(r, &r->waiting, STATUS_DISK_FULL, replica__disk_refusal(r));
-    expire_waiting(r, &r->waiting, STATUS_UNAVAILABLE,
-                   replica_leads(r) ? LEADER_WAITED : "no leader within the deadline");
+    expire_unaccepted(r);
     expire_waiting(r, &r->unmeasured, STATUS_TIMEOUT, QUEUED_TOO_LONG);
     expire_waiting(r, &r->large_writes, STATUS_TIMEOUT, QUEUED_TOO_LONG);
     struct replica_requests expired;

@@ -25,12 +25,14 @@
 struct job {
     struct replica_snapshot flushed;
     struct callback replaced;
-    sem_t resumed; /* posted when the loop has handled `flushed` or `replaced` */
+    struct callback ended;
+    sem_t resumed; /* posted when the loop has handled one of these three */
     struct snapshots *snapshots;
-    struct rpc_call *call;
+    struct rpc_call *call; /* NULL: the replica has started the job */
     struct state_ref *old;
     struct store_defragment *defragment;
     struct store_state *copy; /* set once the copy is the current state */
+    struct kv_room room;      /* of the copy, at that moment */
     enum status status;       /* result of the last step that another thread ran */
 };
 
@@ -94,12 +96,28 @@ static enum status wait_for_compaction(struct job *job) {
 static void on_replaced(struct callback *callback) {
     struct job *job = CONTAINER_OF(callback, struct job, replaced);
     const struct snapshots_config *config = &job->snapshots->config;
-    config->on_defragmented(config->context);
+    config->on_defragmented(config->context, job->room);
     CHECK(sem_post(&job->resumed) == 0);
+}
+
+static void on_ended(struct callback *callback) {
+    struct job *job = CONTAINER_OF(callback, struct job, ended);
+    const struct snapshots_config *config = &job->snapshots->config;
+    config->on_reclaimed(config->context, job->status);
+    CHECK(sem_post(&job->resumed) == 0);
+}
+
+/* Only an operator's request may use up the disk. Each step checks, as others can share the disk. */
+static bool may_copy(const struct job *job) {
+    return job->call || store_defragment_fits(job->old->store);
 }
 
 static void begin(void *context) {
     struct job *job = context;
+    if (!may_copy(job)) {
+        job->status = STATUS_DISK_FULL;
+        return;
+    }
     job->status = store_defragment_new(job->snapshots->config.directory, job->old->store,
                                        job->old->generation, &job->defragment);
 }
@@ -108,9 +126,11 @@ static void begin(void *context) {
 static void step(void *context) {
     struct job *job = context;
     const struct snapshots_config *config = &job->snapshots->config;
-    job->status = store_defragment_step(job->defragment, &job->copy);
+    job->status =
+        may_copy(job) ? store_defragment_step(job->defragment, &job->copy) : STATUS_DISK_FULL;
     if (!job->copy)
         return;
+    job->room = store_state_room(job->copy);
     state_replace(config->states, job->copy, job->old->generation);
     event_queue_post(config->event_queue, callback_of(&job->replaced, on_replaced));
 }
@@ -162,18 +182,28 @@ static enum status replace_state(struct job *job) {
     if (status == STATUS_OK) {
         free_old_file(job);
         log_info("state defragmented", log_u64("old_file_bytes", old_bytes),
-                 log_u64("file_bytes", store_state_file_bytes(job->copy)));
+                 log_u64("file_bytes", store_state_file_bytes(job->copy)),
+                 log_text("cause", job->call ? "request" : "quota"));
     }
     state_release(s->config.states, job->old);
     snapshots__leave(s, SNAPSHOTS_RECEIVED);
     return status;
 }
 
-static void finish(struct job *job, enum status status) {
-    struct snapshots *s = job->snapshots;
+static void report_end(struct job *job, enum status status) {
     if (status != STATUS_OK)
         log_warn("defragmentation failed", log_status("status", status));
-    rpc_reply_defragment(job->call, status);
+    if (job->call) {
+        rpc_reply_defragment(job->call, status);
+        return;
+    }
+    job->status = status;
+    event_queue_post(job->snapshots->config.event_queue, callback_of(&job->ended, on_ended));
+    wait_for_loop(job);
+}
+
+static void job_free(struct job *job) {
+    struct snapshots *s = job->snapshots;
     CHECK(sem_destroy(&job->resumed) == 0);
     free(job);
     snapshots__leave(s, SNAPSHOTS_DEFRAGMENTED);
@@ -182,20 +212,34 @@ static void finish(struct job *job, enum status status) {
 static void *run(void *context) {
     struct job *job = context;
     enum status status = wait_for_compaction(job);
-    finish(job, status == STATUS_OK ? replace_state(job) : status);
+    report_end(job, status == STATUS_OK ? replace_state(job) : status);
+    job_free(job);
     return NULL;
 }
 
-void snapshots_defragment(void *snapshots, struct rpc_call *call) {
+static enum status job_start(struct snapshots *snapshots, struct rpc_call *call) {
     struct job *job = calloc(1, sizeof *job);
-    if (!job || !snapshots__enter(snapshots, SNAPSHOTS_DEFRAGMENTED)) {
-        rpc_reply_defragment(call, job ? STATUS_OVERLOAD : STATUS_NO_MEMORY);
+    if (!job)
+        return STATUS_NO_MEMORY;
+    if (!snapshots__enter(snapshots, SNAPSHOTS_DEFRAGMENTED)) {
         free(job);
-        return;
+        return STATUS_OVERLOAD;
     }
     job->snapshots = snapshots;
     job->call = call;
     CHECK(sem_init(&job->resumed, 0, 0) == 0);
-    if (snapshots__start(run, job) != STATUS_OK)
-        finish(job, STATUS_NO_MEMORY);
+    if (snapshots__start(run, job) == STATUS_OK)
+        return STATUS_OK;
+    job_free(job);
+    return STATUS_NO_MEMORY;
+}
+
+void snapshots_defragment(void *snapshots, struct rpc_call *call) {
+    enum status status = job_start(snapshots, call);
+    if (status != STATUS_OK)
+        rpc_reply_defragment(call, status);
+}
+
+enum status snapshots_reclaim(void *snapshots) {
+    return job_start(snapshots, NULL);
 }

@@ -31,7 +31,9 @@ struct snapshots_config {
     struct event_queue *event_queue;
     const struct rpc_server *server; /* has the credentials for sending; NULL: plaintext */
     /* On the loop: `states` has a new current state, which the replica must use from now on. */
-    void (*on_defragmented)(void *context);
+    void (*on_defragmented)(void *context, struct kv_room room);
+    /* On the loop: the work of snapshots_reclaim() has ended. */
+    void (*on_reclaimed)(void *context, enum status status);
     /* On the loop: STATUS_UNAVAILABLE while the state lacks entries that the log had at the
      * start. STATUS_PRECONDITION if there is no leader either, as etcdctl would keep retrying. */
     enum status (*check_replayed)(void *context, raft_index applied_index);
@@ -74,6 +76,10 @@ void snapshots_refuse(struct replica_snapshot *snapshot);
 
 /* Handler of the RPC server: defragment the state, then answer the call. Any thread. */
 void snapshots_defragment(void *snapshots, struct rpc_call *call);
+
+/* Port of the replica: start a defragmentation that no client has asked for. It gives up before the
+ * disk gets full. STATUS_OVERLOAD, STATUS_NO_MEMORY: it was not started. */
+MUST_USE enum status snapshots_reclaim(void *snapshots);
 
 /* ---- Sent ------------------------------------------------------------------------------------ */
 

@@ -34,7 +34,10 @@ struct store_state {
     uint64_t slice_pages; /* about the most pages that one transaction changes */
     size_t growth_bytes;  /* of flushes, for which the reserves are larger than configured */
     struct store_flush_walk walk;
-    struct store_copy *copy; /* during a defragmentation; else NULL */
+    struct store_copy *copy;    /* during a defragmentation; else NULL */
+    uint64_t changed_pages;     /* by all flushes since the state was opened, at most */
+    uint64_t fragmented_bytes;  /* the last estimate of state/fragmentation.h */
+    uint64_t estimate_at_pages; /* the next one is due at this value of `changed_pages` */
 
     pthread_mutex_t mutex; /* guards the fields below */
     pthread_cond_t settled;

@@ -298,7 +298,7 @@ struct store_state;
 struct store_state_options {
     size_t reserve_bytes; /* preallocated, for what a flush adds */
     size_t journal_bytes; /* preallocated, for the redo journal of the largest flush */
-    size_t bytes_max;     /* with more in use, store_state_has_room() says no; 0: none */
+    size_t bytes_max;     /* the quota that store_state_room() reports; 0: none */
     size_t slice_bytes;   /* more changes in a flush take several transactions; 0: no bound */
     /* The process keeps the checksums of all pages for the next one, which then compares pages as
      * it reads them, instead of reading the whole file first. 0: neither. */
@@ -341,9 +341,8 @@ MUST_USE enum status store_state_flush(struct store_state *state, const struct k
  * disk space is not plentiful, it returns to the configured reserves, and returns 0. */
 size_t store_state_grow_reserves(struct store_state *state, size_t bytes);
 
-/* Disk space of the state. store_state_has_room() says whether the reserves are allocated, and no
- * more is in use than there may be. It allocates them again when the disk has space. All from the
- * thread that flushes. */
+/* Disk space of the state. store_state_has_room() says whether the reserves are allocated. It
+ * allocates them again when the disk has space. All from the thread that flushes. */
 bool store_state_has_room(struct store_state *state);
 struct kv_room store_state_room(struct store_state *state);
 uint64_t store_state_file_bytes(struct store_state *state); /* also from other threads */

@@ -5,6 +5,7 @@ import concurrent.futures
 
 from support import bulk, expect, main, test
 from support.cluster import STEADY
+from support.overwrites import flushed_status, is_healthy
 from support.story import wait_until
 from support.undo import Operator
 
@@ -45,9 +46,9 @@ def overwrites_on_a_small_volume_fail_no_put(story):
     expect(history_mb(server, 50_000) >= 20, "too much history was compacted")
 
 
-def flushed_status(server):
-    return wait_until(lambda: (status := server.client().current_status()).unflushed_bytes == 0 and status,
-                      60, "a flush")
+def is_over_quota(server):
+    status = flushed_status(server)
+    return status.state_used_bytes > status.quota_bytes
 
 
 def fill_to(server, percent):
@@ -61,11 +62,11 @@ def fill_to(server, percent):
 
 @test
 def a_mistaken_delete_near_the_quota_can_be_undone(story):
-    for percent in 88, 98:  # at 98 %, the tombstones exceed the quota
-        server = story.server(STATE_MAX_MB=8, STATE_FLUSH_MS=10).start()
+    for percent, defragments in (88, "true"), (98, "true"), (98, "false"):  # at 98 %, the tombstones exceed the quota
+        server = story.server(STATE_MAX_MB=8, STATE_FLUSH_MS=10, STATE_AUTO_DEFRAG=defragments).start()
         sh, count = Operator(story, server), fill_to(server, percent)
         revision = bulk.call(server.client(), "DeleteRange", **bulk.PREFIX).header.revision
-        expect(flushed_status(server).disk_is_full == (percent == 98))
+        expect(defragments == "true" or is_over_quota(server))
         for _ in range(20 if percent == 88 else 0):
             server.client().put("other", "value")
             flushed_status(server)
@@ -80,11 +81,12 @@ def expect_deletes_to_stay_until_a_put(leader, full):
     fill_to(full[0], 98)
     client = leader.client()
     bulk.call(client, "DeleteRange", key=bulk.key(1), range_end=b"k0")
-    wait_until(lambda: all(flushed_status(node).disk_is_full for node in full), 30, "the alarm")
+    wait_until(lambda: all(map(is_over_quota, full)), 30, "that the quota is exceeded")
     bulk.call(client, "DeleteRange", key=bulk.key(0))
     for _ in range(3):
         leader.wait_for_report()
     expect(flushed_status(leader).compact_revision == 0, "history is compacted although no write needs space")
+    expect(all(map(is_healthy, [leader, *full])), "NOSPACE is reported although a put would succeed")
     client.put("other", "value", timeout=60)
 
 

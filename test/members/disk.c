@@ -80,11 +80,9 @@ static enum status read_entries(void *context, raft_index first, raft_index last
     return status;
 }
 
-/* Returns whether the state is within its quota. */
-static bool measure(const struct node *node, struct kv_room *ret_room) {
-    *ret_room = (struct kv_room){.used_bytes = memory_base_bytes(node->disk.state),
-                                 .quota_bytes = node->quota_bytes};
-    return node->quota_bytes == 0 || ret_room->used_bytes <= node->quota_bytes;
+static struct kv_room measure(const struct node *node) {
+    return (struct kv_room){.used_bytes = memory_base_bytes(node->disk.state),
+                            .quota_bytes = node->quota_bytes};
 }
 
 static void write_flush(void *context, void *data, uint64_t life) {
@@ -95,7 +93,8 @@ static void write_flush(void *context, void *data, uint64_t life) {
     memory_base_flush(node->disk.state, flush->flush);
     flush->status = STATUS_OK;
     flush->is_done = true;
-    flush->has_room = measure(node, &flush->room);
+    flush->has_room = true;
+    flush->room = measure(node);
     flush->file_bytes = flush->room.used_bytes;
     node_post(node, &flush->event);
 }
@@ -108,7 +107,8 @@ static void flush_state(void *context, struct replica_flush *flush) {
 
 static void check_space(void *node, struct replica_room *room) {
     room->log_has_room = true;
-    room->state_has_room = measure(node, &room->state_room);
+    room->state_has_room = true;
+    room->state_room = measure(node);
     node_post(node, &room->event);
 }
 

@@ -106,6 +106,7 @@ static void publish(void *context, const struct node_status *status) {
                                 was->awaits_promotion);
     if (was->leader != status->leader || was->role != status->role ||
         was->disk_is_full != status->disk_is_full ||
+        was->needs_compaction != status->needs_compaction ||
         was->cannot_vote_yet != status->cannot_vote_yet ||
         was->is_changing_voters != status->is_changing_voters ||
         was->awaits_promotion != awaits_promotion)

@@ -26,6 +26,7 @@ static void add_self(struct node *node) {
                                         .role = status->role,
                                         .is_ready = health_passes(HEALTH_PROBE_READY, status),
                                         .disk_is_full = status->disk_is_full,
+                                        .needs_compaction = status->needs_compaction,
                                         .term = status->term,
                                         .leader = status->leader,
                                         .log = {.first = status->first_index,
@@ -99,8 +100,8 @@ void report_make(struct node *node) {
     report->election_timeout_ms = world.election_ms;
     report->is_joint = replica_is_changing_voters(node->replica);
     report->quorum = tolerance_of(members, is_reachable, report).quorum;
-    replica_set_quorum_room(node->replica,
-                            health_cluster_space(report, members, node->status.leader).has_quorum);
+    replica_set_quorum_space(node->replica,
+                             health_cluster_space(report, members, node->status.leader).quorum);
     place_leader(node);
     struct node_digest *digest = world_copy(&report->members[0].digest, sizeof *digest);
     FOR_EACH_NODE (peer)

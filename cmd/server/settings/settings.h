@@ -174,6 +174,7 @@ struct settings {
     uint64_t state_dirty_bytes;   /* pages that one transaction of a flush changes, about */
     uint64_t state_flush_ms;      /* or after this time */
     uint64_t state_defrag_bytes;  /* a start defragments if so much is free; 0: never */
+    bool has_auto_defrag;         /* the node defragments near its quota */
     uint64_t state_reserve_bytes; /* preallocated, for when the disk is full */
     uint64_t log_reserve_bytes;
     uint64_t log_keep_bytes; /* of the log's tail that stays behind the flush, both */

@@ -5,6 +5,9 @@
 /* LMDB keeps the pages that a transaction changes on the heap. */
 #define TRANSACTION_BYTES (2 * MIB)
 
+/* The share of a leaf of the key index that stays free. */
+#define SPARE_DIVISOR 16
+
 /* ---- Transactions -------------------------------------------------------------------------- */
 
 static enum status commit(struct store_copy *copy, enum status status) {
@@ -39,6 +42,20 @@ static struct bytes next_key(const struct store_copy *copy) {
                               : bytes_of(first, sizeof first);
 }
 
+size_t store__copy_spare_bytes(const struct store_env *env, struct bytes key) {
+    return key.len > 0 && key.data[0] == KV_TABLE_KEY ? env->page_bytes / SPARE_DIVISOR : 0;
+}
+
+/* A larger placeholder starts a new leaf if the record would take spare bytes. */
+static enum status place_last(struct store_writer *writer, struct bytes key, size_t len,
+                              uint8_t **ret_record) {
+    size_t spare = store__copy_spare_bytes(writer->env, key);
+    if (spare == 0 || STORE_NODE_HEAD_BYTES + key.len + len + spare > writer->env->node_bytes_max)
+        return store__writer_append(writer, key, len, ret_record);
+    enum status status = store__writer_append(writer, key, len + spare, ret_record);
+    return status == STATUS_OK ? store__writer_place(writer, key, len, ret_record) : status;
+}
+
 static enum status append(struct store_copy *copy, struct bytes key, struct bytes record) {
     struct bytes body;
     uint8_t *place = NULL;
@@ -48,7 +65,7 @@ static enum status append(struct store_copy *copy, struct bytes key, struct byte
     if (status == STATUS_OK)
         status = admit(copy, key.len + record.len);
     if (status == STATUS_OK)
-        status = store__writer_append(&copy->writer, key, record.len, &place);
+        status = place_last(&copy->writer, key, record.len, &place);
     if (status != STATUS_OK)
         return status;
     memcpy(place, record.data, record.len);

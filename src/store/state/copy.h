@@ -20,6 +20,10 @@ struct store_copy {
     size_t next_len;
 };
 
+/* The space that the copy leaves free in the leaf of this key. Entries of the key index grow when
+ * their keys are overwritten, which would split every full leaf and undo the defragmentation. */
+size_t store__copy_spare_bytes(const struct store_env *env, struct bytes key);
+
 /* Appends about `bytes_max` of further records. */
 MUST_USE enum status store__copy_extend(struct store_copy *copy, struct store_reader *source,
                                         size_t bytes_max, bool *ret_is_complete);

@@ -17,6 +17,11 @@
 /* Steps alternate with the transactions of flushes, and must copy more than those can add. */
 #define STEP_SLICES 3
 
+/* The disk space for writes during a copy: a base, and half of the state up to a maximum. */
+#define WRITES_BYTES_MIN (16 * MIB)
+#define WRITES_BYTES_MAX (128 * MIB)
+_Static_assert(WRITES_BYTES_MIN >= STORE_COPY_MARGIN_BYTES, "a copy that fits borrows no space");
+
 #define SHRINK_BYTES ((off_t)(8 * MIB))
 
 struct store_defragment {
@@ -35,6 +40,13 @@ void store__defragment_remove(const struct store_directory *directory) {
 }
 
 /* ---- The start ----------------------------------------------------------------------------- */
+
+bool store_defragment_fits(const struct store_state *state) {
+    uint64_t bytes = atomic_load(&state->env->live_pages) * state->env->page_bytes;
+    uint64_t copied = state->copy ? store__env_file_bytes(state->copy->target->env) : 0;
+    uint64_t for_writes = least(WRITES_BYTES_MIN + bytes / 2, WRITES_BYTES_MAX);
+    return store__env_free_bytes(state->env) >= bytes - least(bytes, copied) + for_writes;
+}
 
 static enum status make_space(struct store_env *env) {
     uint64_t needed = atomic_load(&env->live_pages) * env->page_bytes + STORE_COPY_MARGIN_BYTES;

@@ -265,6 +265,7 @@ static enum status begin_versions(struct store_state *state, struct store_flush_
 static enum status begin(struct store_state *state, const struct kv_flush *flush) {
     struct store_flush_walk walk = {.number = flush->number, .part.memtable = flush->memtable};
     enum status status = store__part_demand(state, &walk.part, &walk.demand);
+    state->changed_pages += walk.demand.single_pages;
     walk.is_sliced = !fits_one_slice(state, &walk.demand);
     if (status == STATUS_OK && walk.is_sliced)
         status = begin_versions(state, &walk.part);

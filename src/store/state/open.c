@@ -1,8 +1,10 @@
 #include "os/clock.h"
 #include "os/logger.h"
 #include "os/memory.h"
+#include "store/defragment.h"
 #include "store/internal.h"
 #include "store/lmdb/ahead.h"
+#include "store/state/fragmentation.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -304,8 +306,7 @@ static uint64_t used_bytes(const struct store_state *state) {
 
 bool store_state_has_room(struct store_state *state) {
     struct store_demand demand = {0};
-    return used_bytes(state) <= state->bytes_max &&
-           store__env_make_room(state->env, &demand, false) == STATUS_OK &&
+    return store__env_make_room(state->env, &demand, false) == STATUS_OK &&
            store__journal_has_room(&state->journal);
 }
 
@@ -328,6 +329,10 @@ struct kv_room store_state_room(struct store_state *state) {
     struct kv_room room = store__env_room(state->env);
     room.used_bytes = used_bytes(state);
     room.quota_bytes = state->bytes_max;
+    if (room.used_bytes >= room.quota_bytes / 100 * KV_ROOM_NEAR_QUOTA_PERCENT) {
+        room.fragmented_bytes = least(store__fragmented_bytes(state), room.used_bytes);
+        room.has_space_for_copy = store_defragment_fits(state);
+    }
     return room;
 }
 

@@ -106,7 +106,17 @@ static void puts_need_space_on_the_leader(void **state) {
     assert_false(health_cluster_space(&report, &voters, 2).is_cluster_full);
     assert_true(health_cluster_space(&report, &voters, 3).is_cluster_full);
     report.members[1].digest.disk_is_full = true;
-    assert_false(health_cluster_space(&report, &voters, 1).has_quorum);
+    assert_int_equal(health_cluster_space(&report, &voters, 1).quorum, NODE_SPACE_FULL);
+}
+
+static void members_that_need_a_compaction_raise_no_alarm(void **state) {
+    (void)state;
+    report.members[1].digest.needs_compaction = true;
+    assert_int_equal(health_cluster_space(&report, &voters, 2).quorum, NODE_SPACE_LEFT);
+    report.members[2].digest.needs_compaction = true;
+    struct health_space space = health_cluster_space(&report, &voters, 2);
+    assert_int_equal(space.quorum, NODE_SPACE_NEEDS_COMPACTION);
+    assert_false(space.is_cluster_full);
 }
 
 static void puts_need_a_quorum_only_at_the_leader(void **state) {
@@ -205,6 +215,7 @@ int main(void) {
         TEST(each_fact_fails_its_probes_and_no_others),
         TEST(a_new_node_passes_ready_or_new_until_it_stalls),
         TEST(puts_need_space_on_the_leader),
+        TEST(members_that_need_a_compaction_raise_no_alarm),
         TEST(puts_need_a_quorum_only_at_the_leader),
         TEST(a_promotion_is_awaited_until_it_is_committed),
         TEST(nobody_may_stop_while_the_voters_change),

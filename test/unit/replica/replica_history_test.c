@@ -34,7 +34,7 @@ static unsigned sweep_format(unsigned known, bool is_certain, bool has_room) {
     replica_set_format(w->replica, known, is_certain);
     for (int i = 0; i < 9; i++)
         put(w, "a");
-    replica_set_quorum_room(w->replica, has_room);
+    replica_set_quorum_space(w->replica, has_room ? NODE_SPACE_LEFT : NODE_SPACE_FULL);
     raft_index last = w->last_index;
     compact(w, 9);
     assert_in_range(w->last_index, last + 2, last + 4);

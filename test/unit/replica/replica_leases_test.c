@@ -399,7 +399,7 @@ static void history_goes_when_it_is_old_enough(void **state) {
 }
 
 static void put_without_space(struct world *w) {
-    replica_set_quorum_room(w->replica, false);
+    replica_set_quorum_space(w->replica, NODE_SPACE_FULL);
     (void)world_put(w, "k", "v");
 }
 
@@ -448,7 +448,7 @@ static void a_lack_of_space_takes_only_the_oldest_history_until_it_ends(void **s
         world_settle(w);
     }
     const struct kv_meta *meta = kv_machine_meta(w->replica->machine);
-    replica_set_quorum_room(w->replica, false);
+    replica_set_quorum_space(w->replica, NODE_SPACE_FULL);
     world_elapse_with(w, 30000, 0);
     assert_int_equal(meta->compact_revision, 0); /* no write needs the recent history yet */
     put_without_space(w);
@@ -458,7 +458,7 @@ static void a_lack_of_space_takes_only_the_oldest_history_until_it_ends(void **s
     assert_in_range(first_step, 3, 8);
     assert_int_equal(w->replica->status.early_compactions_total, 1);
 
-    replica_set_quorum_room(w->replica, true);
+    replica_set_quorum_space(w->replica, NODE_SPACE_LEFT);
     world_elapse_with(w, 30000, 0);
     assert_int_equal(meta->compact_revision, first_step);
 

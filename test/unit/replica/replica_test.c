@@ -401,13 +401,13 @@ static void puts_stop_before_those_under_way_fill_the_disk(void **state) {
 static void puts_are_refused_while_too_many_others_are_full(void **state) {
     (void)state;
     struct world *w = given_a_leader();
-    replica_set_quorum_room(w->replica, false);
+    replica_set_quorum_space(w->replica, NODE_SPACE_FULL);
     struct world_client *put = world_put(w, "a", "1");
     struct world_client *delete = world_delete(w, "a");
     world_settle(w);
     assert_refused(put, STATUS_DISK_FULL);
     assert_ok(delete);
-    replica_set_quorum_room(w->replica, true);
+    replica_set_quorum_space(w->replica, NODE_SPACE_LEFT);
     put = world_put(w, "a", "1");
     world_settle(w);
     assert_ok(put);
@@ -425,7 +425,7 @@ static void history_goes_while_too_many_others_are_full(void **state) {
     world_settle(w);
     world_elapse(w, 10001);
     world_settle(w);
-    replica_set_quorum_room(w->replica, false);
+    replica_set_quorum_space(w->replica, NODE_SPACE_FULL);
     world_delete(w, "a");
     world_settle(w);
     world_elapse(w, 10001);

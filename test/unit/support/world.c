@@ -381,6 +381,7 @@ void world_state_syncs(struct world *w) {
     w->flush = NULL;
     flush->status = w->is_full ? STATUS_DISK_FULL : STATUS_OK;
     flush->has_room = !w->is_full;
+    flush->room = w->state_room;
     flush->is_done = true;
     if (!w->is_full) {
         memory_base_flush(w->base, flush->flush);
@@ -397,6 +398,7 @@ void world_room_answers(struct world *w) {
     room->log_has_room = !w->is_full && !w->is_on_reserve;
     room->log_room = w->still_fits;
     room->state_has_room = !w->is_full;
+    room->state_room = w->state_room;
     STAILQ_INSERT_TAIL(&w->event_queue, &room->event, link);
 }
 

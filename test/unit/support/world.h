@@ -58,6 +58,7 @@ struct world {
     bool is_full;       /* there is no space for writes */
     bool is_on_reserve; /* it takes what it is given, and says that clients' writes no longer fit */
     struct kv_room still_fits; /* while neither; zero: plenty */
+    struct kv_room state_room; /* what flushes and checks measure */
     uint64_t free_bytes;       /* that the log's disk says it has left */
     struct memory_base *base;
     struct kv_meta meta;

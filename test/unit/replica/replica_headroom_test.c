@@ -1,0 +1,157 @@
+/* When a node near its quota defragments, and what its clients see meanwhile. */
+#include "replica/internal.h"
+#include "support/world_peers.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define QUOTA_MB 100
+
+static unsigned copy_count;
+
+static enum status count_copy(void *context) {
+    (void)context;
+    copy_count++;
+    return STATUS_OK;
+}
+
+static struct kv_room room_of(uint64_t used_mb, uint64_t fragmented_mb) {
+    return (struct kv_room){.quota_bytes = QUOTA_MB * MIB,
+                            .used_bytes = used_mb * MIB,
+                            .fragmented_bytes = fragmented_mb * MIB,
+                            .has_space_for_copy = true};
+}
+
+static void elapse(struct world *w, uint64_t ms) {
+    world_settle(w);
+    for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += 100) {
+        world_elapse(w, 100);
+        world_settle(w);
+    }
+}
+
+static struct world *given_a_leader(struct kv_room room) {
+    struct world *w = world_new();
+    copy_count = 0;
+    w->config.state_bytes_max = room.quota_bytes;
+    w->config.ports.snapshots.defragment = count_copy;
+    w->state_room = room;
+    world_lead(w);
+    elapse(w, 1000);
+    return w;
+}
+
+static struct world_client *put(struct world *w, uint64_t wait_ms) {
+    const struct kv_request request = {.operation = KV_PUT, .key = bytes_of_text("k")};
+    struct world_client *client = world_ask(w, &request, wait_ms);
+    world_settle(w);
+    return client;
+}
+
+static void assert_response(const struct world_client *client, enum status status) {
+    assert_true(client->is_answered);
+    assert_int_equal(client->response.status, status);
+}
+
+static void a_copy_begins_only_if_its_yield_pays(void **state) {
+    (void)state;
+    static const struct {
+        uint64_t used_mb, fragmented_mb;
+        unsigned copy_count;
+        bool is_full;
+    } cases[] = {
+        {91, 12, 1, false}, {91, 11, 0, false}, {97, 5, 1, false},   {97, 4, 0, false},
+        {101, 6, 1, false}, {101, 4, 0, true},  {130, 31, 1, false}, {130, 29, 0, true},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct world *w = given_a_leader(room_of(cases[i].used_mb, cases[i].fragmented_mb));
+        assert_int_equal(copy_count, cases[i].copy_count);
+        assert_int_equal(w->status.disk_is_full, cases[i].is_full);
+        world_free(w);
+    }
+}
+
+static void a_long_copy_delays_a_put_but_does_not_fail_it(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(room_of(101, 13));
+    const struct world_client *client = put(w, 5000);
+    assert_false(client->is_answered);
+    elapse(w, 500);
+    assert_response(client, STATUS_OK);
+    world_free(w);
+}
+
+static void beyond_the_overdraft_a_put_fails_for_lack_of_space(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(room_of(101, 13));
+    w->state_room = room_of(117, 13);
+    elapse(w, 1000);
+    const struct world_client *client = put(w, 5000);
+    elapse(w, 5000);
+    assert_response(client, STATUS_DISK_FULL);
+    assert_true(client->response.is_not_applied);
+    world_free(w);
+}
+
+static void a_put_never_overdraws_the_disks_of_a_quorum(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(room_of(101, 13));
+    replica_set_quorum_space(w->replica, NODE_SPACE_FULL);
+    const struct world_client *client = put(w, 5000);
+    elapse(w, 5000);
+    assert_response(client, STATUS_DISK_FULL);
+    world_free(w);
+}
+
+static void a_wait_below_the_quota_does_not_end_as_no_leader(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(room_of(100, 13));
+    const struct world_client *client = put(w, 200);
+    elapse(w, 200);
+    assert_response(client, STATUS_DISK_FULL);
+    world_free(w);
+}
+
+static void a_failed_copy_is_reported_and_retried_later(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(room_of(101, 13));
+    replica_defragment_done(w->replica, STATUS_IO);
+    elapse(w, 5000);
+    assert_int_equal(copy_count, 1);
+    assert_int_equal(w->status.defragment_obstacle, NODE_DEFRAGMENT_FAILED);
+    assert_true(w->status.disk_is_full);
+    assert_response(put(w, 5000), STATUS_DISK_FULL);
+    elapse(w, 60000);
+    assert_int_equal(copy_count, 2);
+    world_free(w);
+}
+
+static void an_overtaken_measurement_starts_no_second_copy(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(room_of(101, 13));
+    world_elapse(w, DISK_RETRY_MS);
+    assert_non_null(w->room);
+    world_room_answers(w);
+    w->state_room = room_of(88, 0);
+    replica_rebase(w->replica, memory_base_view(w->base), 0, w->state_room);
+    replica_defragment_done(w->replica, STATUS_OK);
+    elapse(w, 1000);
+    assert_int_equal(copy_count, 1);
+    assert_response(put(w, 5000), STATUS_OK);
+    world_free(w);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_copy_begins_only_if_its_yield_pays),
+        cmocka_unit_test(a_long_copy_delays_a_put_but_does_not_fail_it),
+        cmocka_unit_test(beyond_the_overdraft_a_put_fails_for_lack_of_space),
+        cmocka_unit_test(a_put_never_overdraws_the_disks_of_a_quorum),
+        cmocka_unit_test(a_wait_below_the_quota_does_not_end_as_no_leader),
+        cmocka_unit_test(a_failed_copy_is_reported_and_retried_later),
+        cmocka_unit_test(an_overtaken_measurement_starts_no_second_copy),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
