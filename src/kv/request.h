@@ -321,6 +321,7 @@ struct kv_request {
     const struct kv_key_change *changes;
     size_t change_count;
     int64_t revision; /* compact */
+    bool is_physical; /* compact: respond once the space is freed; not part of the command */
     int64_t lease;
     int64_t ttl_s;          /* lease grant */
     raft_index lease_index; /* lease revoke: only the lease of this grant; 0: any */

@@ -105,6 +105,8 @@ static void answer(const struct forwarded *forwarded, const struct rpc_completio
 
 /* The client may look for its write here next, so it hears of it when this node has it too. */
 static void await_write(struct forwarded *forwarded, const struct rpc_completion *completion) {
+    const struct kv_request *request = forwarded->request->request;
+    bool is_physical = request->is_physical && completion->outcome.code == RPC_OK;
     rpc_keep_forwarded(forwarded->call, completion);
     forwarded->catch_up = (struct replica_catch_up){
         .event.kind = REPLICA_CATCH_UP,
@@ -112,6 +114,7 @@ static void await_write(struct forwarded *forwarded, const struct rpc_completion
         .index = completion->outcome.index,
         .term = completion->outcome.term,
         .deadline_ms = forwarded->request->deadline_ms,
+        .physical_revision = is_physical ? request->revision : 0,
     };
     event_queue_post(forwarded->forwarder->event_queue, &forwarded->catch_up.event);
 }

@@ -207,6 +207,15 @@ static uint64_t trim_at_ms(const struct replica *r) {
     return least(r->appended_at_ms, r->dirty_since_ms + fill_ms_max) + TRIM_DELAY_MS;
 }
 
+/* The state lacks what a compaction up to this revision removes. */
+static int64_t swept_revision(const struct kv_meta *meta) {
+    return meta->sweep_revision != 0 ? meta->sweep_revision - 1 : meta->compact_revision;
+}
+
+static bool is_awaited(const struct replica *r, const struct kv_meta *meta) {
+    return r->freed_revision < r->awaited_revision && r->awaited_revision <= swept_revision(meta);
+}
+
 static uint64_t flush_at_ms(const struct replica *r) {
     /* LMDB reuses the pages that a commit freed only after the next one. While the disk is full
      * there may be no other change that leads to it. */
@@ -221,6 +230,7 @@ static uint64_t flush_at_ms(const struct replica *r) {
     bool is_asked_for = !TAILQ_EMPTY(&r->snapshots) || r->has_final_flush || r->has_new_members;
     is_asked_for |= r->has_new_users; /* replica__gate_gives_up() */
     is_asked_for |= r->is_flush_asked || replica__headroom_wants_flush(r);
+    is_asked_for |= is_awaited(r, kv_machine_meta(r->machine));
     /* On a full disk, the space that deletes free shows only after their flush. */
     uint64_t wait_ms = replica__disk_is_tight(r) ? DISK_RETRY_MS : r->config.flush_ms;
     return is_asked_for ? 0 : r->dirty_since_ms + least(wait_ms, r->config.flush_ms);
@@ -262,8 +272,13 @@ void replica__snapshots_serve(struct replica *r) {
 
 void replica__state_stored(struct replica *r, const struct kv_meta *meta) {
     r->flushed_index = meta->applied_index;
-    r->freed_revision =
-        meta->sweep_revision != 0 ? meta->sweep_revision - 1 : meta->compact_revision;
+    r->freed_revision = swept_revision(meta);
+}
+
+/* The client of a compaction or a defragmentation asks for the new size next. */
+static void publish_size(struct replica *r) {
+    r->published_ms = 0;
+    replica__publish(r);
 }
 
 void replica__flush_done(struct replica *r, struct replica_flush *flush) {
@@ -294,7 +309,10 @@ void replica__flush_done(struct replica *r, struct replica_flush *flush) {
     kv_machine_grow(r->machine, flush->growth_bytes);
     r->is_flushing = false;
     r->has_freed_pages = has_records;
+    bool was_awaited = is_awaited(r, &meta);
     replica__state_stored(r, &meta);
+    if (was_awaited)
+        publish_size(r);
     replica__snapshots_serve(r);
 }
 
@@ -303,8 +321,7 @@ void replica_rebase(struct replica *r, struct kv_base base, uint64_t file_bytes,
     kv_machine_rebase(r->machine, base);
     replica__state_measured(r, room);
     r->status.state_file_bytes = file_bytes;
-    r->published_ms = 0; /* the client asks for the new size next */
-    replica__publish(r);
+    publish_size(r);
 }
 
 /* A defragmentation repeats its request more often than this. */

@@ -54,9 +54,11 @@ static void answer_histories(struct replica *r) {
 
 /* ---- Answers of the leader ----------------------------------------------------------------- */
 
-static bool is_caught_up(const struct replica *r, const struct replica_catch_up *catch_up) {
-    return kv_machine_meta(r->machine)->applied_index >= catch_up->index || r->is_stopping ||
-           PLANTED(answer_before_applied) || catch_up->cluster_id != r->config.identity.cluster_id;
+static bool is_caught_up(struct replica *r, const struct replica_catch_up *catch_up) {
+    bool is_applied = kv_machine_meta(r->machine)->applied_index >= catch_up->index;
+    return (is_applied && !replica__awaits_freeing(r, catch_up->physical_revision)) ||
+           r->is_stopping || PLANTED(answer_before_applied) ||
+           catch_up->cluster_id != r->config.identity.cluster_id;
 }
 
 /* The leader has applied the entry, so it is committed, and this node need not wait until the

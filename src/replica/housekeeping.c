@@ -75,8 +75,8 @@ static uint64_t sweep_ms(const struct replica *r) {
                         meta->applied_index < raft_status(r->raft)->last_index;
     if (meta->sweep_revision == 0 || is_under_way)
         return UINT64_MAX;
-    bool is_urgent =
-        replica__space_is_short(r) || r->headroom.flush_index != 0 || r->now_ms < r->sweep_hurry_ms;
+    bool is_urgent = replica__space_is_short(r) || r->headroom.flush_index != 0 ||
+                     r->now_ms < r->sweep_hurry_ms || !TAILQ_EMPTY(&r->compactions);
     uint64_t longer_ms =
         least(writes * SWEEP_PAUSE_MS, SWEEP_PAUSE_FACTOR * r->swept_apply_us / 1000);
     if (r->swept_apply_us >= SLOW_SWEEP_US && writes > longer_ms)

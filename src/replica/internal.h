@@ -79,10 +79,11 @@ struct replica {
     uint64_t started_ms;
 
     /* Requests: each is in exactly one of these lists. */
-    struct replica_requests waiting; /* until there is a leader */
-    struct replica_requests pending; /* writes: until their entry is applied */
-    struct replica_requests asking;  /* linearizable reads: until they have a read index */
-    struct replica_requests reading; /* reads: until their read index is applied */
+    struct replica_requests waiting;     /* until there is a leader */
+    struct replica_requests pending;     /* writes: until their entry is applied */
+    struct replica_requests asking;      /* linearizable reads: until they have a read index */
+    struct replica_requests reading;     /* reads: until their read index is applied */
+    struct replica_requests compactions; /* physical ones: until their space is freed */
     /* Writes that may be large, until the leader proposes them (write_queue.c). */
     struct replica_requests unmeasured;
     struct replica_requests large_writes;
@@ -142,7 +143,8 @@ struct replica {
     raft_index commit_to; /* apply up to here, as the last raft_ready() said */
     bool has_progressed;  /* this run applied or flushed something */
     raft_index flushed_index;
-    int64_t freed_revision; /* the flushed state lacks what a compaction up to here removes */
+    int64_t freed_revision;   /* the flushed state lacks what a compaction up to here removes */
+    int64_t awaited_revision; /* a physical compaction waits until that has come this far */
     struct replica_flush flush;
     bool is_flush_stuck;     /* came back with STATUS_DISK_FULL */
     bool is_flushing;        /* with the state writer, or stuck */
@@ -334,6 +336,12 @@ void replica__state_stored(struct replica *r, const struct kv_meta *meta); /* it
 uint64_t replica__flush_deadline_ms(const struct replica *r);
 void replica__snapshot(struct replica *r, struct replica_snapshot *snapshot);
 void replica__snapshots_serve(struct replica *r); /* those whose index is flushed */
+
+/* physical_compaction.c */
+/* Whether the state still holds versions that a compaction at `revision` removes. If so, a flush
+ * follows their removal at once. */
+bool replica__awaits_freeing(struct replica *r, int64_t revision);
+void replica__compactions_answer(struct replica *r);
 
 /* install_snapshot.c */
 void replica__transfer_begin(struct replica *r, raft_id peer);

@@ -35,6 +35,7 @@ static void init_fields(struct replica *r, const struct replica_config *config) 
     TAILQ_INIT(&r->pending);
     TAILQ_INIT(&r->asking);
     TAILQ_INIT(&r->reading);
+    TAILQ_INIT(&r->compactions);
     TAILQ_INIT(&r->unmeasured);
     TAILQ_INIT(&r->large_writes);
     TAILQ_INIT(&r->snapshots);
@@ -331,6 +332,7 @@ void replica_run(struct replica *r, uint64_t now_ms, struct replica_events *even
     replica__require_auth(r);
     update_readiness(r);
     replica__waiting_answer(r);
+    replica__compactions_answer(r);
     replica__flush(r);
     replica__cut(r);
     replica__install_begin(r);

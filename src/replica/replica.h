@@ -211,8 +211,9 @@ struct replica_catch_up {
     TAILQ_ENTRY(replica_catch_up) link;
     uint64_t cluster_id; /* of the leader: an index of another cluster says nothing */
     raft_index index;
-    raft_term term;       /* of the entry */
-    uint64_t deadline_ms; /* it does not wait any longer */
+    raft_term term;            /* of the entry */
+    uint64_t deadline_ms;      /* it does not wait any longer */
+    int64_t physical_revision; /* of a physical compaction, whose space must be freed too; else 0 */
 };
 
 /* A snapshot that is being sent to a peer. The replica owns one for each peer at most. */

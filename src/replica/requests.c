@@ -487,7 +487,10 @@ void replica_unpin(struct replica *r, struct kv_pin *pin) {
 void replica__request_done(struct replica *r, struct replica_request *request,
                            const struct kv_response *response) {
     TAILQ_REMOVE(&r->pending, request, link);
-    reply(r, request, *response);
+    if (request->request->is_physical && response->status == STATUS_OK)
+        TAILQ_INSERT_TAIL(&r->compactions, request, link);
+    else
+        reply(r, request, *response);
 }
 
 /* Take the requests whose deadline has passed out of a list, and note the earliest deadline of the

@@ -126,5 +126,18 @@ def a_copy_waits_for_disk_space_and_doctor_says_so(story):
     expect(not is_refused(server.client(), [0], b"v"))
 
 
+@test
+def a_physical_compaction_has_freed_the_space_of_the_member_that_was_asked(story):
+    cluster = story.cluster(3, **STEADY).start()
+    for node in cluster:
+        for _ in range(4):
+            revision = bulk.fill(node.client(), 2000, bytes(200))
+        maintain(node, "Defragment")  # it flushes
+        before = maintain(node, "Status").dbSizeInUse
+        expect(bulk.call(node.client(), "Compact", revision=revision, physical=True).header.revision == revision)
+        after = maintain(node, "Status").dbSizeInUse
+        expect(after < before / 2, before, after)
+
+
 if __name__ == "__main__":
     main()

@@ -140,6 +140,7 @@ struct rpc__error rpc__etcd_decode_compact(struct rpc__decoding *d) {
         return rpc__etcd_malformed;
     d->request->operation = KV_COMPACT;
     d->request->revision = etcdserverpb_CompactionRequest_revision(from);
+    d->request->is_physical = etcdserverpb_CompactionRequest_physical(from);
     return ok;
 }
 

@@ -13,7 +13,7 @@ uint64_t rpc_call_commit_ms_max(const struct rpc_call *call) {
 static uint64_t wait_ms_max(const struct rpc_call *call) {
     const struct kv_request *request = &call->request;
     bool may_be_large =
-        call->has_request && (request->operation == KV_LEASE_REVOKE ||
+        call->has_request && (request->operation == KV_LEASE_REVOKE || request->is_physical ||
                               (request->operation == KV_TXN && request->may_be_large));
     return may_be_large ? LARGE_WRITE_WAIT_MS_MAX : rpc_call_commit_ms_max(call);
 }
