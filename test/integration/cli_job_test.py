@@ -217,5 +217,21 @@ def a_service_in_the_background_of_a_script_outlasts_ctrl_c(story):
     wait_until(lambda: sh.ok("history", "web").count(b"put") > 1, 30, "the second registration")
 
 
+@test
+def a_hangup_under_nohup_ends_neither_a_holder_nor_a_waiter(story):
+    sh = Shell(story.server().start().address)
+    before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
+    holder = Background(story, sh.address, "lock", "job", "--", "sh", "-c",
+                        "until [ -e end ]; do sleep 0.1; done &").wait_for("left running")
+    waiters = [Background(story, sh.address, *words, "-wait", "5m", "--", "true").wait_for("waiting")
+               for words in (("lock", "job"), ("elect", "job", "me"))]
+    signal.signal(signal.SIGHUP, before)
+    for command in holder, *waiters:
+        command.send_signal(signal.SIGHUP)
+    (story.directory / "end").touch()
+    statuses = [command.wait(60) for command in (holder, *waiters)]
+    expect(statuses == [0, 0, 0], statuses)
+
+
 if __name__ == "__main__":
     main()

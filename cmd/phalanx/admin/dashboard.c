@@ -9,6 +9,7 @@
 #include "debug/http_server.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
+#include "phalanx/ignored_signal.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
@@ -161,8 +162,10 @@ enum cli_exit cli_run_dashboard(const struct cli_invocation *invocation) {
                    token[0], token[1]); /* the buffer is large enough */
     /* Block the signals before any thread starts, because threads inherit the signal mask. */
     sigemptyset(&dashboard.stops);
-    sigaddset(&dashboard.stops, SIGINT);
-    sigaddset(&dashboard.stops, SIGTERM);
+    if (!cli_signal_is_ignored(SIGINT))
+        sigaddset(&dashboard.stops, SIGINT);
+    if (!cli_signal_is_ignored(SIGTERM))
+        sigaddset(&dashboard.stops, SIGTERM);
     CHECK(pthread_sigmask(SIG_BLOCK, &dashboard.stops, NULL) == 0);
     return cli_caller_run(invocation->flags, serve, &dashboard);
 }

@@ -2,6 +2,7 @@
 #include "phalanx/admin/one_cluster.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
+#include "phalanx/ignored_signal.h"
 #include "phalanx/output/mesh_table.h"
 #include "phalanx/output/output.h"
 
@@ -84,7 +85,8 @@ static enum cli_exit show_until_key(void *invocation, struct cli_caller *caller)
     struct sigaction action = {.sa_handler = interrupt};
     static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
     for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
-        (void)sigaction(signals[i], &action, NULL);
+        if (!cli_signal_is_ignored(signals[i]))
+            (void)sigaction(signals[i], &action, NULL);
     bool has_keys = take_keys(&before);
     printf(HIDE_CURSOR CLEAR);
     enum cli_exit end = refresh(invocation, caller);

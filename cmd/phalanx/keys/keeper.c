@@ -2,6 +2,7 @@
 
 #include "os/clock.h"
 #include "os/thread.h"
+#include "phalanx/ignored_signal.h"
 #include "phalanx/keys/lease.h"
 #include "phalanx/output/output.h"
 
@@ -127,9 +128,7 @@ static _Noreturn void finish_job(struct cli_keeper *keeper) {
 /* SIGQUIT stops nginx, but a JVM only prints its threads, and a script's background job inherits an
  * ignored SIGINT. A service that survives those returns. In an outage, keep() revokes the lease. */
 static void withdraw_if_stopping(struct cli_keeper *keeper, int number) {
-    struct sigaction action;
-    CHECK(sigaction(number, NULL, &action) == 0);
-    if (number == SIGTERM || (number == SIGINT && action.sa_handler != SIG_IGN) ||
+    if (number == SIGTERM || (number == SIGINT && !cli_signal_is_ignored(SIGINT)) ||
         cli_job_is_stopping(keeper->job))
         keeper->withdrawn_until_ms = UINT64_MAX;
     else if ((number == SIGQUIT || number == SIGINT) && keeper->withdrawn_until_ms != UINT64_MAX)
@@ -140,9 +139,18 @@ static void withdraw_if_stopping(struct cli_keeper *keeper, int number) {
         revoke_lease(keeper, keeper->caller);
 }
 
+/* A shell ignores SIGINT and SIGQUIT for every background job, but a service may handle them. */
+static bool ignores(const struct cli_keeper *keeper, int number) {
+    bool has_service = keeper->job != NULL && !keeper->is_lock;
+    return cli_signal_is_ignored(number) &&
+           !(has_service && (number == SIGINT || number == SIGQUIT));
+}
+
 /* A terminal signals the job directly, except that a hangup goes only to the session's leader. */
 static void take_signal(struct cli_keeper *keeper, const siginfo_t *info) {
     int number = info->si_signo;
+    if (ignores(keeper, number))
+        return;
     if (keeper->job != NULL && cli_job_has_ended(keeper->job))
         finish_job(keeper);
     if (keeper->job != NULL && !keeper->is_lock)

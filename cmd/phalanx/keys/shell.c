@@ -1,6 +1,7 @@
 #include "phalanx/keys/shell.h"
 
 #include "os/clock.h"
+#include "phalanx/ignored_signal.h"
 #include "phalanx/keys/job.h"
 #include "phalanx/output/output.h"
 
@@ -20,12 +21,10 @@ static void note_interruption(int number) {
     interruption = number;
 }
 
-/* A signal that is ignored, as under nohup, stays so. */
 static void handle_interruptions(void (*handler)(int)) {
     const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGPIPE};
-    struct sigaction before;
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
-        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
+        if (!cli_signal_is_ignored(numbers[i]))
             (void)signal(numbers[i], handler);
 }
 
