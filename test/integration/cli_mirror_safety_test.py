@@ -161,12 +161,11 @@ def a_large_prefix_settles_conflicts_and_survives_a_torn_manifest(story):
         expect(files_in(out) == FILLER | files, changes)
     mirror.kill()
     mirror.wait()
-    expect(not (out / "d").exists())
     with next(out.glob("*/.manifest")).open("ab") as manifest:
         manifest.write(b"0123")
     write(sh, "delete c/ --prefix")
     sh.ok("mirror", "c", str(out), "-once", "-timeout", "60s")
-    expect(not list(out.glob("[!.]*")))
+    expect(files_in(out) == {})
 
 
 @test
@@ -207,6 +206,25 @@ def only_the_check_has_a_time_limit_by_default(story):
     (story.directory / "end").touch()
     printed = reloading.wait_for("completed 42").output()
     expect("still running" in printed and "timed out" not in printed, printed)
+
+
+@test
+def a_folder_that_a_container_mounts_outlasts_its_keys(story):
+    sh, out = Site(story), story.directory / "out"
+    write(sh, "put c/d/volume/a 1", *(f"put c/{name} x" for name in FILLER))
+    sh.ok(*once(out))
+    volume = os.open(out / "d/volume", os.O_RDONLY)  # like a bind mount, it refers to the inode
+    write(sh, "delete c/d/volume/a")
+    expect(sh(*once(out), "-check", "false")[0] == ERROR and os.listdir(volume) == ["a"])
+    Background(story, sh.address, "mirror", "c/", out)
+    for name in "bc":  # the first deletion is a full update, and the second a partial one
+        wait_for_files(out, FILLER)
+        write(sh, f"put c/d/volume/{name} 1")
+        wait_until(lambda name=name: os.listdir(volume) == [name], 30, "the file in the volume")
+        write(sh, f"delete c/d/volume/{name}")
+    wait_for_files(out, FILLER)
+    write(sh, "put c/d file")
+    wait_for_files(out, FILLER | {"d": "file"})
 
 
 if __name__ == "__main__":

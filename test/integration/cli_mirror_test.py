@@ -42,7 +42,7 @@ def writes_only_inside_the_directory_and_deletes_only_its_own_files(story):
     write(sh, "put c/a file", "put c/secret/x nested")
     expect(b"another program has changed" in sh("mirror", "c/", str(out), "-once")[2])
     wanted = {"a": "file", "secret/x": "nested", "foreign": "foreign", "edited": "by hand", "o": "o"}
-    expect(files_in(out) == wanted and (out / "theirs").is_dir() and not (out / "deep").exists(), files_in(out))
+    expect(files_in(out) == wanted and (out / "theirs").is_dir(), files_in(out))
 
     once = ("mirror", "c/", str(out), "-once")
     sh.fails(ERROR, *once, "-exec", "exit 7", says=["exit status 7"])

@@ -114,19 +114,14 @@ void mirror_tree_begin(struct mirror_tree *tree, bool is_partial) {
         tree->has_slashed_key = tree->has_plain_key = tree->has_conflict = false;
 }
 
-/* Drops an earlier change of the file, and notes its entry and those of its directories. */
+/* Drops an earlier change of the file, and notes its entry. */
 static void touch(struct mirror_tree *tree, const char *name) {
-    char path[PATH_MAX];
     const struct mirror_entry *entry = mirror_manifest_find(&tree->wanted, name);
     if (entry)
         mirror_manifest_remove(&tree->wanted, entry);
-    for (char *end = stpcpy(path, name); end; end = strrchr(path, '/')) {
-        bool is_directory = *end == '/';
-        *end = '\0';
-        entry = mirror_manifest_find(&tree->owned, path);
-        if (entry && (entry->hash == MIRROR_DIRECTORY) == is_directory)
-            mirror_manifest_insert(&tree->touched, entry);
-    }
+    entry = mirror_manifest_find(&tree->owned, name);
+    if (entry && entry->hash != MIRROR_DIRECTORY)
+        mirror_manifest_insert(&tree->touched, entry);
 }
 
 static bool stage_file(struct mirror_tree *tree, char *name, struct bytes content) {
@@ -137,6 +132,7 @@ static bool stage_file(struct mirror_tree *tree, char *name, struct bytes conten
         !mirror_manifest_find(&tree->owned, name))
         file.staged = ++tree->staged_count;
     file.is_new = !S_ISREG(old.st_mode);
+    tree->has_conflict |= tree->is_partial && S_ISDIR(old.st_mode);
     mirror_manifest_insert(&tree->wanted, &file);
     return file.staged == 0 ||
            mirror_file_write(tree->state, staged_name(staged, file.staged), content, tree->root,
@@ -174,19 +170,35 @@ static int find_below(const void *directory, const void *entry) {
     return order != 0 ? order : '/' - (unsigned char)name[strlen(directory)];
 }
 
-/* An owned file or directory is deleted, unless the new revision needs it. A name may have several
- * entries, one for each content that the file can have after a crash. */
+static bool is_directory(const struct mirror_tree *tree, const char *name) {
+    struct stat info;
+    return fstatat(tree->root, name, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(info.st_mode);
+}
+
+/* A directory without files stays, because a container that mounts it would not see a new one. It
+ * is deleted only if a file needs its path, or that of a parent. */
+static bool is_displaced(const struct mirror_manifest *wanted, const char *directory) {
+    char path[PATH_MAX];
+    for (char *end = stpcpy(path, directory); end; end = strrchr(path, '/')) {
+        *end = '\0';
+        if (mirror_manifest_find(wanted, path))
+            return !bsearch(directory, wanted->entries, wanted->count, sizeof *wanted->entries,
+                            find_below);
+    }
+    return false;
+}
+
+/* An owned file is deleted, unless the new revision needs it. A name may have several entries, one
+ * for each content that the file can have after a crash. */
 static bool plan_owned(struct mirror_tree *tree, const struct mirror_entry *entry,
                        bool is_last_of_name) {
-    const struct mirror_manifest *wanted = &tree->wanted;
     struct stat info = {0};
     if (entry->hash == MIRROR_DIRECTORY) {
-        bool is_needed = wanted->count > 0 && bsearch(entry->name, wanted->entries, wanted->count,
-                                                      sizeof *entry, find_below);
-        add(is_needed ? &tree->kept : &tree->stale, entry);
+        if (is_directory(tree, entry->name))
+            add(is_displaced(&tree->wanted, entry->name) ? &tree->stale : &tree->kept, entry);
         return true;
     }
-    if (mirror_manifest_find(wanted, entry->name))
+    if (mirror_manifest_find(&tree->wanted, entry->name))
         return true;
     errno = 0;
     if (mirror_file_matches(tree->root, entry->name, entry->hash, &info)) {
@@ -202,11 +214,6 @@ static bool plan_owned(struct mirror_tree *tree, const struct mirror_entry *entr
             tree->path, entry->name);
     }
     return true;
-}
-
-static bool is_directory(const struct mirror_tree *tree, const char *name) {
-    struct stat info;
-    return fstatat(tree->root, name, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(info.st_mode);
 }
 
 static void plan_staged(struct mirror_tree *tree, const struct mirror_entry *file) {
