@@ -47,8 +47,9 @@ struct supervisor {
 /* Returns 0, or an errno. */
 static int spawn(const struct cli_job_options *options, pid_t *ret_command) {
     posix_spawnattr_t attributes;
-    if (options->input != STDIN_FILENO && dup2(options->input, STDIN_FILENO) < 0)
-        return errno;
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+        if (options->streams[fd] != 0 && dup2(options->streams[fd], fd) < 0)
+            return errno;
     CHECK(posix_spawnattr_init(&attributes) == 0);
     CHECK(posix_spawnattr_setsigmask(&attributes, &options->blocked) == 0);
     CHECK(posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK) == 0);

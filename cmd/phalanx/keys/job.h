@@ -26,7 +26,7 @@ struct cli_job_options {
     /* A command that exits by itself ends the job, and what it started keeps running. Signals to
      * its parent reach the CLI. */
     bool is_hook;
-    int input; /* the command's stdin */
+    int streams[3]; /* the command's stdin, stdout and stderr; 0: that of the CLI */
 };
 
 struct cli_job_result {

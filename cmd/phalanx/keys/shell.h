@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_SHELL_H
 #define PHALANX_CLI_SHELL_H
 
-#include "base/bytes.h"
+#include "phalanx/keys/capture.h"
 
 struct cli_shell {
     const char *name; /* begins each message */
@@ -10,7 +10,8 @@ struct cli_shell {
     struct bytes input;
     char *const *variables; /* each NAME=value */
     size_t variable_count;
-    uint64_t timeout_ms; /* 0: none */
+    uint64_t timeout_ms;       /* 0: none */
+    struct cli_tail *ret_tail; /* gets the last lines of output, and how it failed; or NULL */
 };
 
 /* Defers interruptions, waits for the command, and returns whether it has succeeded. */
@@ -20,5 +21,10 @@ bool cli_shell_run(const struct cli_shell *shell);
  * up. */
 void cli_shell_defer_interruptions(void);
 void cli_shell_exit_if_interrupted(void);
+bool cli_shell_is_interrupted(void);
+
+/* From now on, `clean_up` runs before such a signal ends the CLI. It runs on any thread, but never
+ * while interruptions are deferred. Call this once. */
+void cli_shell_on_interruption(void (*clean_up)(void *context), void *context);
 
 #endif
