@@ -135,23 +135,37 @@ const struct cli_command cli_commands[] = {
      0, SIZE_MAX, FLAGS(ASKING, ENCODINGS), cli_run_txn},
     {"push", "DIR PREFIX", NULL, "write the files of a folder as keys, in one revision",
      "Each file that differs becomes the key PREFIX/PATH. It ignores .git and a mirror's own\n"
-     "files, and skips symbolic links and special files with a message. It needs read and write\n"
-     "permission for the prefix. One push changes at most 4000 keys, and 1.5 MiB by default.\n"
-     "Exits with 6, and changes nothing, if another client changes the keys meanwhile.",
-     2, 2, FLAGS(ASKING, FLAG(DELETE), OWN(DRY_RUN, "list what would change, and change nothing")),
+     "files, follows symbolic links that stay inside DIR, and skips others with a message. It\n"
+     "needs read and write permission for the prefix. One revision holds at most 4000 changes,\n"
+     "and 1.5 MiB by default. Exits with 6, and changes nothing, if another client changes the\n"
+     "keys meanwhile.\n"
+     "-wait prints the verdict of each host that runs `mirror -report`. It exits with 0 if all\n"
+     "have loaded the files, with 1 if one fails or vanishes, and with 75 if the time runs out.",
+     2, 2,
+     FLAGS(ASKING, FLAG(DELETE), OWN(DRY_RUN, "list what would change, and change nothing"),
+           FLAG(SPLIT), OWN(WAIT, "wait up to TIME until all hosts have loaded the files"),
+           FLAG(HOSTS)),
      cli_run_push},
     {"mirror", "PREFIX DIR", NULL, "keep the keys of a prefix as files",
      "Writes each key to a file in DIR, named by the rest of the key, and follows changes until\n"
      "Ctrl-C. It replaces files atomically, and deletes only files that it wrote. Without a\n"
      "cluster, the files stay. A key that cannot be a file inside DIR is skipped with a message.\n"
      "-check runs with the new files in place. -exec follows, and is repeated until it succeeds.\n"
-     "Both get PHALANX_MIRROR_REVISION. Without -exec-timeout, only -check has a limit: a minute.",
+     "Both get PHALANX_MIRROR_REVISION. Without -exec-timeout, only -check has a limit: a minute.\n"
+     "Rejected files are not checked again until they change, or you ask as the message says.\n"
+     "-report needs read and write permission for the key .phalanx-mirrors/PREFIX/HOST.",
      2, 2,
      FLAGS(ENDPOINT, FLAG(USER), FLAG(TIMEOUT),
            OWN(EXEC, "run a shell command once changed files are all in place"),
            OWN(CHECK, "restore the previous files if this shell command fails"), FLAG(EXEC_TIMEOUT),
-           FLAG(ONCE)),
+           FLAG(ONCE), FLAG(REPORT), FLAG(HOSTNAME),
+           OWN(TTL, "with -report: how long a failed host stays listed (15s)")),
      cli_run_mirror},
+    {"mirrors", "[PREFIX]", NULL, "list the hosts that mirror a prefix, and their state",
+     "Shows each host that runs `mirror -report` for PREFIX or a folder below it: the revision\n"
+     "of its files, and the last output of a failed check or reload. It needs read permission\n"
+     "for the prefix .phalanx-mirrors/PREFIX.",
+     0, 1, FLAGS(ASKING), cli_run_mirrors},
     {"register", "KEY VALUE -- CMD...", NULL, "keep a key while a service runs",
      "Runs CMD, and exits with its status. The key exists while CMD runs and the check passes.\n"
      "The check runs every second, and fails if it takes longer than -ttl. If the lease is lost,\n"

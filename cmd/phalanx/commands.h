@@ -62,6 +62,7 @@ enum cli_exit cli_run_txn(const struct cli_invocation *invocation);
 enum cli_exit cli_run_lock(const struct cli_invocation *invocation);
 enum cli_exit cli_run_push(const struct cli_invocation *invocation);
 enum cli_exit cli_run_mirror(const struct cli_invocation *invocation);
+enum cli_exit cli_run_mirrors(const struct cli_invocation *invocation);
 enum cli_exit cli_run_register(const struct cli_invocation *invocation);
 enum cli_exit cli_run_locks(const struct cli_invocation *invocation);
 enum cli_exit cli_run_du(const struct cli_invocation *invocation);

@@ -67,6 +67,10 @@ enum cli_flag {
     CLI_FLAG_INCLUDE_LOCKS,
     CLI_FLAG_CHECK,
     CLI_FLAG_ONCE,
+    CLI_FLAG_REPORT,
+    CLI_FLAG_HOSTNAME,
+    CLI_FLAG_HOSTS,
+    CLI_FLAG_SPLIT,
     CLI_FLAG_ALLOW_PLAINTEXT,
     CLI_FLAG_STRICT,
     CLI_FLAG_BUNDLE,
@@ -76,8 +80,9 @@ enum cli_flag {
 };
 
 /* A set of flags, by their numbers. */
-#define CLI_FLAG_BIT(flag) (UINT64_C(1) << (flag))
-_Static_assert(CLI_FLAG_COUNT <= 64, "a set of flags has 64 bits");
+typedef __uint128_t cli_flag_set;
+#define CLI_FLAG_BIT(flag) ((cli_flag_set)1 << (flag))
+_Static_assert(CLI_FLAG_COUNT <= 128, "a set of flags has 128 bits");
 
 /* Those of every command that calls a server. */
 #define CLI_CONNECTION_FLAGS \
@@ -87,8 +92,8 @@ _Static_assert(CLI_FLAG_COUNT <= 64, "a set of flags has 64 bits");
      CLI_FLAG_BIT(CLI_FLAG_TLS_CA) | CLI_FLAG_BIT(CLI_FLAG_TLS_NAME))
 
 struct cli_flags {
-    uint64_t given;   /* set of those on the command line; the others have their defaults */
-    size_t dashes_at; /* the number of arguments before --, with the command; 0: there is no -- */
+    cli_flag_set given; /* set of those on the command line; the others have their defaults */
+    size_t dashes_at;   /* the number of arguments before --, with the command; 0: there is no -- */
     const char *addresses;
     const char *context;  /* its name; empty: none was named */
     const char *tls_cert; /* paths; all three, or all empty: in the clear */
@@ -145,6 +150,10 @@ struct cli_flags {
     bool includes_locks;
     const char *check; /* a shell command; NULL: none */
     bool is_once;
+    bool reports;
+    const char *host_name; /* NULL: not given */
+    int64_t hosts_min;     /* when given */
+    bool may_split;
     uint64_t exec_timeout_ms; /* 0: none, or not given */
     bool allows_plaintext;
     bool is_strict;

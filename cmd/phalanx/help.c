@@ -19,7 +19,7 @@ static const struct {
     {"Keys", " put get delete scan watch history undo txn du "},
     {"Monitoring", " health doctor status top clients dashboard "},
     {"Configuration, service discovery, locks and leases",
-     " push mirror register lock locks elect lease "},
+     " push mirror mirrors register lock locks elect lease "},
     {"Backup, import and recovery", " export import snapshot backup recover compact "},
     {"Membership and placement", " members member transfer-leader leader reads "},
     {"Security", " keygen cert revocations login auth user role "},
@@ -28,7 +28,7 @@ static const struct {
 
 #define SECTION_COUNT (sizeof sections / sizeof sections[0])
 
-static void print_flags(const char *title, const struct cli_command *command, uint64_t shown) {
+static void print_flags(const char *title, const struct cli_command *command, cli_flag_set shown) {
     for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;
          option++) {
         if ((shown & CLI_FLAG_BIT(option->flag)) == 0)

@@ -227,5 +227,43 @@ def a_folder_that_a_container_mounts_outlasts_its_keys(story):
     wait_for_files(out, FILLER | {"d": "file"})
 
 
+@test
+def an_unrelated_older_cluster_deletes_nothing_even_after_a_recovery(story):
+    older, out = Site(story), story.directory / "out"
+    write(older, "put c/a theirs")  # the same key in the same revision
+    older.save("theirs")
+    sh = Site(story)
+    write(sh, "put c/a 1")
+    sh.save("ours")
+    write(sh, "put c/b 1")
+    sh.ok(*once(out))
+    bump = "-bump-revision", "1000000000", "-mark-compacted"
+    for step in lambda: None, lambda: write(older, "put c/a again"), lambda: older.replace("theirs", *bump):
+        step()
+        older.fails(UNAVAILABLE, *once(out), says=["all files stay"])
+        expect(files_in(out) == {"a": "1", "b": "1"})
+    sh.replace("ours", *bump)
+    sh.ok(*once(out))
+    expect(files_in(out) == {"a": "1"})
+
+
+@test
+def rejected_files_return_only_when_the_operator_asks(story):
+    sh, out, checks = Site(story), story.directory / "ann's", story.directory / "checks"
+    write(sh, "put c/a 1")
+    sh.ok(*once(out))
+    write(sh, "put c/a 2")
+    check = "-check", f"echo >>{checks}; cat {story.directory}/certificate"
+    for _ in range(2):
+        status, _, err = sh(*once(out), *check)
+        expect(status == ERROR and b"No such file" in err and checks.read_text() == "\n", err)
+    (story.directory / "certificate").touch()
+    mirror = Background(story, sh.address, "mirror", "c/", out.name, *check).wait_for(".rejected'\n")
+    expect(files_in(out) == {"a": "1"} and checks.read_text() == "\n")
+    subprocess.run(mirror.output().split("run: ")[1], shell=True, check=True)
+    mirror.wait_for("has revision 3")
+    expect(files_in(out) == {"a": "2"})
+
+
 if __name__ == "__main__":
     main()

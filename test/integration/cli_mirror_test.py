@@ -197,5 +197,37 @@ def haproxy_follows_its_backends_through_a_killed_leader_and_a_killed_backend(st
     proxy.wait_for({"c"})
 
 
+@test
+def logs_each_update_with_the_last_change_under_its_prefix(story):
+    sh, out = Shell(story.server().start().address), story.directory / "out"
+    for change in "put c/a 1", "put c/b 1", "delete c/b", "put other 1":
+        write(sh, change)
+    mirror = Background(story, sh.address, "mirror", "c/", "out").wait_for("has revision")
+    for change in "put c/b 2", "delete c/a":
+        mirror.send_signal(signal.SIGSTOP)
+        revision = write(sh, change)
+        newest = write(sh, "put other 2")
+        mirror.send_signal(signal.SIGCONT)
+        mirror.wait_for(f"has revision {revision}")
+    mirror.wait_for("deleted: 1)\n").terminate()
+    mirror.wait(60)
+    line = "phalanx: mirror: out has revision {} (files written: {}, deleted: {})\n".format
+    expect(mirror.output() == line(4, 1, 0) + line(6, 1, 0) + line(8, 0, 1), mirror.output())
+    expect(b"c/a" in sh.ok("undo", "c/", "-revisions", "8", "-dry-run"))
+    sh.ok("compact", str(newest))
+    expect(sh.ok("mirror", "c/", str(out), "-once", "-exec", "echo $PHALANX_MIRROR_REVISION") == b"8\n")
+
+
+@test
+def warns_when_a_prefix_without_a_slash_matches_a_neighbor(story):
+    sh, out = Shell(story.server().start().address), str(story.directory / "out")
+    write(sh, "put c/app/a 1")
+    sh.ok("mirror", "c/app", out, "-once")
+    write(sh, "put c/app-secrets/password 1", "put c/app2/a 1")
+    sh.fails(OK, "mirror", "c/app", out, "-once", says=["slash", "c/app-secrets/password", "use c/app/"])
+    for prefix in "c/app/", "c/app-":
+        sh.ok("mirror", prefix, out, "-once")
+
+
 if __name__ == "__main__":
     main()

@@ -1,14 +1,19 @@
 /* mirror: keeps the keys of a prefix as files. While all goes well, a large prefix is updated from
  * the events of a watch. After anything else, the whole prefix is read at one revision. So a
  * failover, a compaction or a restore needs no special case. */
+#include "base/prefix.h"
 #include "os/clock.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/shell.h"
 #include "phalanx/mirror/read.h"
+#include "phalanx/mirror/rejection.h"
+#include "phalanx/mirror/reporter.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
+#include <unistd.h>
 
 /* A watch at a partitioned member stays silent, so the keys are also read after this much silence.
  * Each key and each KiB adds a millisecond, which bounds the load of an idle mirror. */
@@ -24,105 +29,173 @@
 
 #define CHECK_TIMEOUT_MS 60000 /* by default. Unchecked files are in place meanwhile */
 
-/* A check may fail for a passing reason, so a rejected update is tried again, ever more rarely. */
-#define REJECTED_MS_MIN 10000
-#define REJECTED_MS_MAX 3600000
-
 struct mirror {
     const struct cli_flags *flags;
     struct mirror_tree tree;
     struct mirror_reader reader;
-    int64_t revision;       /* of the last accepted update; 0: there was none */
-    bool is_trusted;        /* the last full read came from a cluster that may be followed */
-    bool is_refused;        /* the last update failed its check, or came from another cluster */
-    uint64_t full_at_ms;    /* the time of the last full update */
-    uint64_t rejected_hash; /* of the plan */
-    uint64_t rejected_ms;   /* how long it stays rejected; 0: none is */
-    uint64_t rejected_at_ms;
+    struct mirror_rejection rejection;
+    struct mirror_reporter *reporter; /* NULL without -report */
+    struct mirror_report report;      /* the last one */
+    char report_key[KEY_BYTES_MAX + 1];
+    bool has_updated; /* this process has accepted an update */
+    bool is_trusted;  /* the last full read came from a cluster that may be followed */
+    enum { REFUSAL_NONE, REFUSAL_CHECK, REFUSAL_CLUSTER } refusal; /* of the last update */
+    int64_t logged_revision;
+    uint64_t full_at_ms; /* the time of the last full update */
+    uint64_t recheck_at_ms;
 };
+
+/* ---- Reports --------------------------------------------------------------------------------- */
+
+static bool has_reported_target(const struct mirror *m) {
+    return m->report.cluster_id == m->reader.source.cluster_id &&
+           m->report.target_revision == m->reader.source.last_change &&
+           m->report.key_count == m->reader.folder_key_count;
+}
+
+/* A repeated failure keeps its first output. Timestamps in it would otherwise cause a write for
+ * each attempt. */
+static void report(struct mirror *m, enum mirror_state state, const char *output) {
+    if (!m->reporter || (state == m->report.state && has_reported_target(m)))
+        return;
+    m->report = (struct mirror_report){.state = state,
+                                       .revision = m->reader.known.last_change,
+                                       .target_revision = m->reader.source.last_change,
+                                       .key_count = m->reader.folder_key_count,
+                                       .cluster_id = m->reader.source.cluster_id};
+    cli_tail_add_line(&m->report.output, output);
+    mirror_reporter_set(m->reporter, &m->report);
+}
+
+/* -once is silent when it succeeds, because cron mails any output. */
+static void log_update(struct mirror *m) {
+    const struct mirror_tree *tree = &m->tree;
+    int64_t revision = m->reader.known.last_change;
+    if (!m->flags->is_once &&
+        (revision != m->logged_revision || tree->written_count + tree->deleted_count > 0))
+        cli_error("mirror: %s has revision %" PRId64 " (files written: %zu, deleted: %zu)",
+                  tree->path, revision, tree->written_count, tree->deleted_count);
+    m->logged_revision = revision;
+}
 
 /* ---- Commands -------------------------------------------------------------------------------- */
 
-static bool run(const char *command, int64_t revision, uint64_t timeout_ms) {
+static bool run(struct mirror *m, struct cli_shell shell, int64_t revision) {
     char variable[64];
     (void)snprintf(variable, sizeof variable, "PHALANX_MIRROR_REVISION=%" PRId64, revision);
-    const struct cli_shell shell = {"mirror", command, .variables = (char *const[]){variable},
-                                    .variable_count = 1, .timeout_ms = timeout_ms};
+    shell.name = "mirror";
+    shell.variables = (char *const[]){variable};
+    shell.variable_count = 1;
+    bool has_new_files =
+        m->refusal == REFUSAL_NONE && m->tree.written_count + m->tree.deleted_count > 0;
+    if (has_new_files || !has_reported_target(m))
+        report(m, MIRROR_PENDING, ""); /* a mere retry leaves its failure visible */
     return cli_shell_run(&shell);
 }
 
 /* The first update checks also unchanged files, which an earlier mirror may have left unchecked. */
 static bool passes_check(struct mirror *m) {
-    int64_t revision = m->reader.source.revision;
+    int64_t revision = m->reader.source.last_change;
     bool has_timeout = m->flags->given & CLI_FLAG_BIT(CLI_FLAG_EXEC_TIMEOUT);
-    if (m->flags->check == NULL || (!m->tree.has_changed && m->revision != 0) ||
-        run(m->flags->check, revision,
-            has_timeout ? m->flags->exec_timeout_ms : CHECK_TIMEOUT_MS)) {
-        m->rejected_ms = 0;
+    const struct cli_shell check = {.command = m->flags->check,
+                                    .timeout_ms =
+                                        has_timeout ? m->flags->exec_timeout_ms : CHECK_TIMEOUT_MS,
+                                    .ret_tail = &m->rejection.output};
+    if (check.command == NULL || (!m->tree.has_changed && m->has_updated) ||
+        run(m, check, revision))
         return true;
-    }
-    cli_error("mirror: the check rejected revision %" PRId64 ": %s keeps its previous files",
-              revision, m->tree.path);
-    bool is_repeated = m->rejected_ms != 0 && m->rejected_hash == m->tree.plan_hash;
-    m->rejected_ms = is_repeated ? least(2 * m->rejected_ms, REJECTED_MS_MAX) : REJECTED_MS_MIN;
-    m->rejected_hash = m->tree.plan_hash;
-    m->rejected_at_ms = clock_ms();
+    if (!cli_shell_is_interrupted())
+        mirror_rejection_add(&m->rejection, revision);
     return false;
 }
 
-static enum cli_exit reload(struct mirror *m) {
-    const char *command = m->flags->exec;
-    if (command == NULL || m->revision == 0 || m->tree.is_loaded)
-        return CLI_EXIT_OK;
-    if (mirror_tree_was_loaded(&m->tree, command) ||
-        run(command, m->revision, m->flags->exec_timeout_ms))
-        mirror_tree_set_loaded(&m->tree, command);
+/* Only a report needs the output. Otherwise the command keeps the CLI's own stdout and stderr. */
+static bool reload(struct mirror *m, struct cli_tail *ret_output) {
+    const struct cli_shell exec = {.command = m->flags->exec,
+                                   .timeout_ms = m->flags->exec_timeout_ms,
+                                   .ret_tail = m->reporter ? ret_output : NULL};
+    if (exec.command == NULL || !m->has_updated || m->tree.is_loaded)
+        return true;
+    if (mirror_tree_was_loaded(&m->tree, exec.command) || run(m, exec, m->reader.known.last_change))
+        mirror_tree_set_loaded(&m->tree, exec.command);
     cli_shell_exit_if_interrupted();
-    return m->tree.is_loaded ? CLI_EXIT_OK : CLI_EXIT_ERROR;
+    return m->tree.is_loaded;
 }
 
 /* ---- Updates --------------------------------------------------------------------------------- */
 
+static enum cli_exit reject(struct mirror *m) {
+    m->refusal = REFUSAL_CHECK;
+    return CLI_EXIT_ERROR;
+}
+
 static enum cli_exit commit(struct mirror *m) {
     cli_shell_defer_interruptions();
-    m->is_refused =
-        m->tree.plan_hash == m->rejected_hash && clock_ms() < m->rejected_at_ms + m->rejected_ms;
-    if (m->is_refused || !mirror_tree_apply(&m->tree, m->flags->check != NULL))
+    if (mirror_rejection_applies(&m->rejection, m->reader.source.last_change))
+        return reject(m);
+    if (!mirror_tree_apply(&m->tree, m->flags->check != NULL))
         return CLI_EXIT_ERROR;
-    m->is_refused = !passes_check(m);
-    if (m->is_refused || !mirror_tree_accept(&m->tree))
+    if (!passes_check(m))
+        return reject(m);
+    if (!mirror_tree_accept(&m->tree))
         return CLI_EXIT_ERROR;
-    m->revision = m->reader.source.revision;
+    m->has_updated = true;
+    m->reader.known = m->reader.source;
+    mirror_source_save(&m->tree, &m->reader.known);
     return CLI_EXIT_OK;
 }
 
 static enum cli_exit verify_source(struct mirror *m) {
-    const struct mirror_source known = mirror_source_load(&m->tree);
+    const struct mirror_source *known = &m->reader.known;
     struct mirror_source *now = &m->reader.source;
     bool is_doubtful = m->tree.deleted_count > 0 && !(m->is_trusted && m->reader.is_continuous);
-    bool is_known = now->cluster_id == known.cluster_id && now->revision >= known.mod_revision &&
-                    known.mod_revision != 0;
-    now->first_at_ms = is_known ? known.first_at_ms : 0;
+    bool is_known = now->cluster_id == known->cluster_id && now->revision >= known->mod_revision &&
+                    known->oldest_mod_revision != 0;
+    now->first_at_ms = is_known ? known->first_at_ms : 0;
+    now->first_revision = is_known ? known->first_revision : 0;
     enum cli_exit end = is_doubtful || (!is_known && now->mod_revision != 0)
                             ? mirror_read_age(&m->reader)
                             : CLI_EXIT_OK;
-    m->is_refused =
-        end == CLI_EXIT_OK && is_doubtful && !mirror_source_may_delete(&m->tree, &known, now);
-    return m->is_refused ? CLI_EXIT_UNAVAILABLE : end;
+    if (end != CLI_EXIT_OK || !is_doubtful || mirror_source_may_delete(&m->tree, known, now))
+        return end;
+    m->refusal = REFUSAL_CLUSTER;
+    return CLI_EXIT_UNAVAILABLE;
 }
 
 static enum cli_exit update_all(struct mirror *m) {
     mirror_tree_begin(&m->tree, false);
     m->full_at_ms = clock_ms();
+    m->reader.known = mirror_source_load(&m->tree);
     enum cli_exit end = mirror_read_all(&m->reader);
     if (end == CLI_EXIT_OK)
         end = mirror_tree_plan(&m->tree) ? verify_source(m) : CLI_EXIT_ERROR;
     m->is_trusted = end == CLI_EXIT_OK;
+    return end == CLI_EXIT_OK ? commit(m) : end;
+}
+
+/* Reloads the service if that is due, and tells how the update has ended. After a failed reload,
+ * the next update runs it again, even a refused one. */
+static enum cli_exit conclude(struct mirror *m, enum cli_exit end) {
+    struct cli_tail output = {0};
+    bool is_loaded = (end == CLI_EXIT_OK || m->refusal != REFUSAL_NONE) && reload(m, &output);
     if (end == CLI_EXIT_OK)
-        end = commit(m);
-    if (end == CLI_EXIT_OK)
-        mirror_source_save(&m->tree, &m->reader.source);
-    return end;
+        log_update(m);
+    if (m->refusal == REFUSAL_CHECK)
+        report(m, MIRROR_REJECTED, m->rejection.output.text);
+    else if (m->refusal == REFUSAL_CLUSTER)
+        report(m, MIRROR_FAILED,
+               "the files came from another cluster; the mirror's log says how to follow this one");
+    else if (m->tree.failure.text[0] != '\0')
+        report(m, MIRROR_FAILED, m->tree.failure.text);
+    else if (end == CLI_EXIT_OK)
+        report(m, is_loaded ? MIRROR_LOADED : MIRROR_RELOAD_FAILED, is_loaded ? "" : output.text);
+    return end == CLI_EXIT_OK && !is_loaded ? CLI_EXIT_ERROR : end;
+}
+
+static bool is_recheck_due(void *context) {
+    const struct mirror *m = context;
+    return clock_ms() >= m->recheck_at_ms ||
+           (m->refusal == REFUSAL_CHECK && mirror_rejection_is_lifted(&m->rejection));
 }
 
 /* Waits for changes. Returns whether they are staged as a partial update. */
@@ -132,7 +205,8 @@ static bool wait_for_changes(struct mirror *m, bool is_current) {
                      clock_ms() < m->full_at_ms + RECHECKS_MAX * recheck_ms;
     mirror_tree_begin(&m->tree, true);
     (void)poll(NULL, 0, may_stage ? PAUSE_MS : 0);
-    if (mirror_read_changes(&m->reader, clock_ms() + recheck_ms, may_stage) &&
+    m->recheck_at_ms = clock_ms() + recheck_ms;
+    if (mirror_read_changes(&m->reader, may_stage, is_recheck_due, m) &&
         mirror_tree_is_in_place(&m->tree))
         return true;
     (void)mirror_tree_end(&m->tree); /* there is nothing to roll back */
@@ -143,11 +217,9 @@ static bool wait_for_changes(struct mirror *m, bool is_current) {
 
 /* An error other than an outage or a refusal is fatal only at first, where it shows a wrong
  * setup. */
-static enum cli_exit follow(void *context, struct cli_caller *caller) {
-    struct mirror *m = context;
-    m->reader.caller = caller;
+static enum cli_exit follow(struct mirror *m) {
     for (bool is_staged = false; is_staged || mirror_tree_keep_open(&m->tree);) {
-        m->is_refused = false;
+        m->refusal = REFUSAL_NONE;
         enum cli_exit end = !is_staged                   ? update_all(m)
                             : mirror_tree_plan(&m->tree) ? commit(m)
                                                          : CLI_EXIT_ERROR;
@@ -155,31 +227,78 @@ static enum cli_exit follow(void *context, struct cli_caller *caller) {
         if (!mirror_tree_end(&m->tree))
             break;
         cli_shell_exit_if_interrupted();
-        if (end != CLI_EXIT_OK && cli_caller_code(caller) == RPC_OUT_OF_RANGE)
+        if (end != CLI_EXIT_OK && cli_caller_code(m->reader.caller) == RPC_OUT_OF_RANGE)
             continue; /* a compaction overtook the read */
+        enum cli_exit status = conclude(m, end);
         if (m->flags->is_once)
-            return end == CLI_EXIT_OK ? reload(m) : end;
-        if (end == CLI_EXIT_OK || m->is_refused) {
-            (void)reload(m); /* after a failure, the next update runs it again */
+            return status;
+        if (end == CLI_EXIT_OK || m->refusal != REFUSAL_NONE)
             is_staged = wait_for_changes(m, end == CLI_EXIT_OK);
-        } else if (m->revision != 0 || end == CLI_EXIT_UNAVAILABLE) {
+        else if (m->has_updated || end == CLI_EXIT_UNAVAILABLE)
             (void)poll(NULL, 0, RETRY_MS);
-        } else {
+        else
             return end;
-        }
     }
     return CLI_EXIT_ERROR;
 }
 
+/* ---- The command ----------------------------------------------------------------------------- */
+
+static void withdraw_report(void *reporter) {
+    mirror_reporter_withdraw(reporter);
+}
+
+static enum cli_exit start(void *context, struct cli_caller *caller) {
+    struct mirror *m = context;
+    m->reader.caller = caller;
+    if (!m->flags->reports)
+        return follow(m);
+    m->reporter = mirror_reporter_new(caller, m->flags, m->report_key);
+    cli_shell_on_interruption(withdraw_report, m->reporter);
+    enum cli_exit end = follow(m);
+    cli_shell_defer_interruptions();
+    mirror_reporter_free(m->reporter);
+    return end;
+}
+
+static enum cli_exit choose_report_key(struct mirror *m, const char *prefix) {
+    char own_name[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(own_name, HOST_NAME_MAX); /* an empty name is refused below */
+    const char *host = m->flags->host_name ? m->flags->host_name : own_name;
+    if (m->flags->is_once)
+        return CLI_USAGE("mirror: -report needs a mirror that keeps running; remove it, or -once");
+    if (host[0] == '\0' || strchr(host, '/'))
+        return CLI_USAGE(
+            "mirror: -report needs a host name without a slash; give one with -hostname");
+    if (!mirror_report_key(prefix, host, m->report_key))
+        return CLI_USAGE("mirror: the key " MIRROR_REPORTS
+                         "PREFIX/HOST must have at most %zu bytes",
+                         KEY_BYTES_MAX);
+    if (has_prefix(bytes_of_text(m->report_key), bytes_of_text(prefix)))
+        return CLI_USAGE("mirror: -report needs a PREFIX that does not include its key %s",
+                         m->report_key);
+    return CLI_EXIT_OK;
+}
+
 enum cli_exit cli_run_mirror(const struct cli_invocation *invocation) {
     const char *prefix = invocation->arguments[0], *directory = invocation->arguments[1];
-    struct mirror m = {.flags = invocation->flags, .reader.tree = &m.tree};
+    const struct cli_flags *flags = invocation->flags;
+    struct mirror m = {flags, .reader.tree = &m.tree,
+                       .rejection = {.tree = &m.tree, .check = flags->check},
+                       .logged_revision = -1};
     uint8_t span_end[KEY_BYTES_MAX];
+    char folder[KEY_BYTES_MAX + 2];
     if (strlen(prefix) > KEY_BYTES_MAX || directory[0] == '\0')
         return CLI_USAGE("mirror: give a PREFIX of at most %zu bytes, and a DIR", KEY_BYTES_MAX);
+    if (!flags->reports && (flags->host_name || flags->ttl_s != 0))
+        return CLI_USAGE("mirror: -hostname and -ttl need -report");
+    if (flags->reports && choose_report_key(&m, prefix) != CLI_EXIT_OK)
+        return CLI_EXIT_USAGE;
+    (void)snprintf(folder, sizeof folder, "%s%s", prefix, mirror_missing_slash(prefix));
+    m.reader.folder = bytes_of_text(folder);
     m.reader.span = kv_prefix_span(bytes_of_text(prefix), span_end);
     enum cli_exit end = mirror_tree_open(&m.tree, directory, prefix)
-                            ? cli_caller_run(m.flags, follow, &m)
+                            ? cli_caller_run(flags, start, &m)
                             : CLI_EXIT_ERROR;
     mirror_tree_close(&m.tree);
     return end;

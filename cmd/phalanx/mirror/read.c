@@ -1,12 +1,15 @@
 #include "phalanx/mirror/read.h"
 
+#include "base/prefix.h"
 #include "os/clock.h"
 #include "phalanx/client/pager.h"
-#include "phalanx/mirror/files.h"
 #include "phalanx/output/output.h"
 
 /* Beyond this many changes, the whole prefix is read. */
 #define CHANGES_MAX 256
+
+/* etcd may never announce the end of a history, so the search also ends after this much silence. */
+#define HISTORY_SILENCE_MS 2000
 
 static bool is_same_cluster(const struct mirror_reader *r, const struct kv_response *response) {
     return response->cluster_id == r->source.cluster_id && response->revision >= r->source.revision;
@@ -24,42 +27,114 @@ static enum cli_exit probe(const struct mirror_reader *r, struct kv_response *re
     return cli_caller_etcd(r->caller, "mirror", &request, NULL, true, ret_response);
 }
 
+static void count_key(struct mirror_reader *r, struct bytes key, int64_t difference) {
+    r->key_count += difference;
+    if (has_prefix(key, r->folder))
+        r->folder_key_count += difference;
+}
+
+/* ---- The last delete, which only the history shows ------------------------------------------- */
+
+static void note_change(struct mirror_source *source, int64_t revision) {
+    if (revision > source->last_change && revision <= source->revision)
+        source->last_change = revision;
+}
+
+struct search {
+    struct mirror_source *source;
+    struct rpc_watch_request request;
+    uint64_t heard_at_ms;
+};
+
+static enum status take_deletes(void *context, const struct kv_event *events, size_t count,
+                                int64_t revision) {
+    struct search *s = context;
+    if (revision != 0 || s->heard_at_ms == 0)
+        s->heard_at_ms = clock_ms();
+    for (size_t i = 0; i < count; i++)
+        note_change(s->source, events[i].item.mod_revision);
+    bool is_done = s->source->last_change == s->source->revision ||
+                   clock_ms() >= s->heard_at_ms + HISTORY_SILENCE_MS;
+    return is_done ? STATUS_ABORTED : STATUS_OK;
+}
+
+/* A failure only leaves an earlier revision in the messages, so it does not hold up the update. */
+static void attempt_search(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                           struct rpc_outcome *ret_outcome) {
+    struct search *s = context;
+    s->request.from =
+        rpc_client_history(client, &s->request, timeout_ms, take_deletes, s, ret_outcome);
+    if (s->request.from != 0) /* the history is compacted up to there */
+        (void)rpc_client_history(client, &s->request, timeout_ms, take_deletes, s, ret_outcome);
+    ret_outcome->code = RPC_OK;
+}
+
+static void find_last_delete(struct mirror_reader *r, int64_t after) {
+    after = after > r->source.last_change ? after : r->source.last_change;
+    struct search s = {&r->source, .request = {bytes_of_text(r->tree->prefix), true, after + 1,
+                                               .omits_puts = true}};
+    if (after < r->source.revision)
+        (void)cli_caller_read(r->caller, "mirror", false, attempt_search, &s);
+}
+
 /* ---- All keys -------------------------------------------------------------------------------- */
 
-static enum cli_exit stage_pages(struct mirror_reader *r, struct cli_pager *pager) {
+struct scan {
+    struct cli_pager pager;
+    int64_t previous_revision; /* of the last read from this cluster; 0: there was none */
+    int64_t surviving_count;   /* of the keys that existed then */
+    bool is_staged;
+};
+
+static enum cli_exit stage_pages(struct mirror_reader *r, struct scan *scan) {
     for (int64_t oldest = INT64_MAX;;) {
         const struct kv_item *item = NULL;
-        enum cli_exit end = cli_pager_next(pager, &item);
-        if (end == CLI_EXIT_OK && !is_same_cluster(r, &pager->page))
+        enum cli_exit end = cli_pager_next(&scan->pager, &item);
+        if (end == CLI_EXIT_OK && !is_same_cluster(r, &scan->pager.page))
             return report_other_cluster();
         if (end != CLI_EXIT_OK || item == NULL)
             return end;
-        if (!mirror_tree_stage(r->tree, item->key, &item->value))
-            return CLI_EXIT_ERROR;
+        scan->is_staged = scan->is_staged && mirror_tree_stage(r->tree, item->key, &item->value);
+        scan->surviving_count += item->create_revision <= scan->previous_revision;
         r->size += 1 + item->value.len / KIB;
-        if (item->mod_revision > r->source.mod_revision)
-            r->source.mod_revision = item->mod_revision;
-        if (item->create_revision < oldest) {
+        count_key(r, item->key, 1);
+        mirror_source_add(&r->source, &r->known, item, item->create_revision < oldest);
+        if (item->create_revision < oldest)
             oldest = item->create_revision;
-            r->source.oldest_key =
-                mirror_hash(item->key) + (uint64_t)oldest + (uint64_t)item->lease;
-        }
     }
 }
 
+static enum cli_exit read_pages(struct mirror_reader *r, struct scan *scan) {
+    const struct kv_response *page = &scan->pager.page;
+    enum cli_exit end = cli_pager_read(&scan->pager);
+    if (end != CLI_EXIT_OK)
+        return end;
+    scan->previous_revision = is_same_cluster(r, page) ? r->source.revision : 0;
+    r->is_continuous &= is_same_cluster(r, page) && page->term == r->term;
+    r->source = (struct mirror_source){page->cluster_id, .revision = page->revision};
+    r->term = page->term;
+    r->size = 0;
+    r->key_count = r->folder_key_count = 0;
+    return stage_pages(r, scan);
+}
+
 enum cli_exit mirror_read_all(struct mirror_reader *r) {
-    struct cli_pager pager;
-    cli_pager_init(&pager, r->caller, "mirror", &r->span, 0);
-    enum cli_exit end = cli_pager_read(&pager);
-    if (end == CLI_EXIT_OK) {
-        r->is_continuous &= is_same_cluster(r, &pager.page) && pager.page.term == r->term;
-        r->source = (struct mirror_source){pager.page.cluster_id, .revision = pager.page.revision};
-        r->term = pager.page.term;
-        r->size = 0;
-        end = stage_pages(r, &pager);
+    const struct mirror_reader before = *r;
+    struct scan scan = {.is_staged = true};
+    cli_pager_init(&scan.pager, r->caller, "mirror", &r->span, 0);
+    enum cli_exit end = read_pages(r, &scan);
+    cli_pager_close(&scan.pager);
+    if (end != CLI_EXIT_OK) {
+        *r = before;
+        return end;
     }
-    cli_pager_close(&pager);
-    return end;
+    const struct mirror_source *last = scan.previous_revision != 0 ? &before.source : &r->known;
+    note_change(&r->source, r->source.mod_revision);
+    if (last->cluster_id == r->source.cluster_id)
+        note_change(&r->source, last->last_change);
+    if (scan.previous_revision == 0 || scan.surviving_count != before.key_count)
+        find_last_delete(r, scan.previous_revision);
+    return scan.is_staged ? CLI_EXIT_OK : CLI_EXIT_ERROR;
 }
 
 enum cli_exit mirror_read_age(struct mirror_reader *r) {
@@ -70,7 +145,7 @@ enum cli_exit mirror_read_age(struct mirror_reader *r) {
     if (end != CLI_EXIT_OK)
         return cli_caller_code(r->caller) == RPC_UNIMPLEMENTED ? CLI_EXIT_OK : end;
     r->source.first_at_ms = response.moment.at_ms;
-    r->source.is_uncompacted = response.moment.revision == 2;
+    r->source.first_revision = response.moment.revision;
     end = probe(r, &response);
     return end != CLI_EXIT_OK || is_same_cluster(r, &response) ? end : report_other_cluster();
 }
@@ -78,14 +153,14 @@ enum cli_exit mirror_read_age(struct mirror_reader *r) {
 /* ---- Changes --------------------------------------------------------------------------------- */
 
 struct watch {
-    struct mirror_reader *reader;
-    uint64_t until_ms;
+    struct mirror_reader reader; /* a copy that includes the staged changes */
+    mirror_is_due *is_due;
+    void *context;
     bool is_staging;
     size_t attempt_count;
     size_t change_count;
-    int64_t newest;   /* the server's revision when the watch began; 0: it has not */
-    int64_t revision; /* of the last change */
-    bool is_done;     /* this side has ended the watch */
+    int64_t newest; /* the server's revision when the watch began; 0: it has not */
+    bool is_done;   /* this side has ended the watch */
 };
 
 /* Ends the watch once it has caught up, or falls idle after a change. */
@@ -97,35 +172,40 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
     w->is_staging &= w->change_count <= CHANGES_MAX;
     for (size_t i = 0; i < count && w->is_staging; i++) {
         const struct kv_item *item = &events[i].item;
-        w->is_staging = mirror_tree_stage(w->reader->tree, item->key,
-                                          events[i].is_delete ? NULL : &item->value);
-        w->revision = item->mod_revision;
+        w->is_staging =
+            mirror_tree_stage(w->reader.tree, item->key, events[i].is_delete ? NULL : &item->value);
+        w->reader.source.last_change = item->mod_revision;
+        count_key(&w->reader, item->key, events[i].is_delete ? -1 : item->version == 1);
     }
-    w->is_done = w->change_count == 0 ? clock_ms() >= w->until_ms
-                                      : !w->is_staging || count == 0 || w->revision >= w->newest;
+    w->is_done = w->change_count == 0
+                     ? w->is_due(w->context)
+                     : !w->is_staging || count == 0 || w->reader.source.last_change >= w->newest;
     return w->is_done ? STATUS_ABORTED : STATUS_OK;
 }
 
 static void attempt_watch(void *context, struct rpc_client *client, uint64_t timeout_ms,
                           struct rpc_outcome *ret_outcome) {
     struct watch *w = context;
-    const struct rpc_watch_request request = {bytes_of_text(w->reader->tree->prefix), true,
-                                              .from = w->reader->source.revision + 1};
+    const struct rpc_watch_request request = {bytes_of_text(w->reader.tree->prefix), true,
+                                              .from = w->reader.source.revision + 1};
     w->attempt_count++;
     rpc_client_etcd_watch(client, &request, timeout_ms, take, w, ret_outcome);
     if (w->newest != 0 || ret_outcome->code == RPC_OUT_OF_RANGE)
         ret_outcome->code = RPC_OK;
 }
 
-bool mirror_read_changes(struct mirror_reader *r, uint64_t until_ms, bool may_stage) {
-    struct watch w = {r, until_ms, .is_staging = may_stage};
+bool mirror_read_changes(struct mirror_reader *r, bool may_stage, mirror_is_due *is_due,
+                         void *context) {
+    struct watch w = {*r, is_due, context, .is_staging = may_stage};
     struct kv_response response;
     r->is_continuous = cli_caller_read_keys(r->caller, "mirror", bytes_of_text(r->tree->prefix),
                                             true, attempt_watch, &w) == CLI_EXIT_OK &&
                        w.is_done && w.attempt_count == 1 && w.newest >= r->source.revision;
     if (!r->is_continuous || !w.is_staging || w.change_count == 0 || r->tree->has_conflict)
         return false;
-    r->source.revision = w.revision;
+    r->source.revision = r->source.last_change = w.reader.source.last_change;
+    r->key_count = w.reader.key_count;
+    r->folder_key_count = w.reader.folder_key_count;
     return probe(r, &response) == CLI_EXIT_OK && is_same_cluster(r, &response) &&
            response.term == r->term;
 }

@@ -9,20 +9,28 @@ struct mirror_reader {
     struct cli_caller *caller;
     struct mirror_tree *tree;
     struct kv_span span;
+    struct bytes folder;         /* the prefix, with a final slash */
+    struct mirror_source known;  /* of the files in place; the caller sets it before a full read */
     struct mirror_source source; /* of what was read last */
+    int64_t key_count;
+    int64_t folder_key_count;
     raft_term term;
     uint64_t size;      /* keys plus KiB, at the last full read */
     bool is_continuous; /* an unbroken watch connects the last read with the one before */
 };
 
-/* These fail as cli_caller_etcd(). A compaction can overtake the read: RPC_OUT_OF_RANGE. */
+/* These fail as cli_caller_etcd(). A compaction can overtake the read: RPC_OUT_OF_RANGE. If only
+ * the staging fails, the source and the counts are still valid. */
 enum cli_exit mirror_read_all(struct mirror_reader *reader);
 
 /* Adds the time of the oldest revision to the source. The server scans its history for that. */
 enum cli_exit mirror_read_age(struct mirror_reader *reader);
 
-/* Waits for changes after the last read, at most until `until_ms`. Returns whether it has staged
- * them. Otherwise, and always without `may_stage`, a full read must follow. */
-bool mirror_read_changes(struct mirror_reader *reader, uint64_t until_ms, bool may_stage);
+/* Waits for changes after the last read, or until `is_due`, which it asks several times a second.
+ * Returns whether it has staged them. Otherwise, and always without `may_stage`, a full read must
+ * follow. */
+typedef bool mirror_is_due(void *context);
+bool mirror_read_changes(struct mirror_reader *reader, bool may_stage, mirror_is_due *is_due,
+                         void *context);
 
 #endif

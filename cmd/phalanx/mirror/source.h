@@ -3,6 +3,7 @@
 #ifndef PHALANX_CLI_MIRROR_SOURCE_H
 #define PHALANX_CLI_MIRROR_SOURCE_H
 
+#include "kv/kv.h"
 #include "phalanx/mirror/tree.h"
 
 /* A field that is unknown, or has no key to describe, is 0. */
@@ -11,15 +12,24 @@ struct mirror_source {
     int64_t mod_revision; /* of the newest key of the prefix */
     uint64_t oldest_key;  /* a hash of its name, creation revision and lease */
     uint64_t first_at_ms; /* the time of the oldest revision that is not compacted */
+    /* Version 2.6 neither writes nor reads these: */
+    int64_t first_revision; /* the one that was written at `first_at_ms` */
+    int64_t oldest_mod_revision;
+    uint64_t oldest_value; /* a hash */
+    int64_t last_change;   /* the revision of the last put or delete under the prefix */
     /* Not stored: */
-    int64_t revision;
-    bool is_uncompacted; /* so `first_at_ms` is the time of the cluster's first write */
+    int64_t revision;   /* of the store */
+    bool has_known_key; /* the cluster has the oldest key of the stored source */
     uint64_t saved_at_ms;
 };
 
 /* A directory of version 2.5 gives only `saved_at_ms`. */
 struct mirror_source mirror_source_load(const struct mirror_tree *tree);
 void mirror_source_save(const struct mirror_tree *tree, const struct mirror_source *source);
+
+/* Notes a key of a full read. `is_oldest`: none of the keys so far was created earlier. */
+void mirror_source_add(struct mirror_source *now, const struct mirror_source *known,
+                       const struct kv_item *item, bool is_oldest);
 
 /* Whether the planned update may delete files: `now` continues the history of `known` or restores a
  * part of it, or the operator has accepted it. Otherwise a line on stderr says how to go on. */

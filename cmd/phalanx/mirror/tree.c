@@ -7,6 +7,7 @@
 #include "phalanx/mirror/rollback.h"
 #include "phalanx/output/output.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -20,8 +21,9 @@
 
 #define STAGED_NAME_BYTES 32
 
-static bool fail(const struct mirror_tree *tree, const char *action, const char *name) {
-    cli_error("mirror: cannot %s %s/%s: %s", action, tree->path, name, strerror(errno));
+static bool fail(struct mirror_tree *tree, const char *action, const char *name) {
+    failure_print(&tree->failure, "cannot %s %s/%s: %s", action, tree->path, name, strerror(errno));
+    cli_error("mirror: %s", tree->failure.text);
     return false;
 }
 
@@ -34,11 +36,19 @@ static void skip(struct mirror_tree *tree, struct bytes name, const char *reason
     (void)fprintf(stderr, ": %s\n", reason);
 }
 
+/* Skips a key that a push may have written, so the host lacks one of the folder's files. */
+static void skip_file(struct mirror_tree *tree, struct bytes name, const char *reason) {
+    failure_print(&tree->failure, "skipped the key %s%.*s: %s", tree->prefix, (int)name.len,
+                  (const char *)name.data, reason);
+    tree->has_conflict = true;
+    skip(tree, name, reason);
+}
+
 static void add(struct mirror_manifest *manifest, const struct mirror_entry *entry) {
     mirror_manifest_add(manifest, bytes_of_text(entry->name), entry->hash);
 }
 
-static bool roll_back(const struct mirror_tree *tree) {
+static bool roll_back(struct mirror_tree *tree) {
     return mirror_rollback_end(tree->root, tree->state, false) ||
            fail(tree, "restore the last good files in", "");
 }
@@ -101,6 +111,14 @@ bool mirror_tree_keep_open(struct mirror_tree *tree) {
     return is_open;
 }
 
+void mirror_tree_print_state_path(const struct mirror_tree *tree, const char *name) {
+    char root[PATH_MAX], path[2 * PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/%s/%s", realpath(tree->path, root) ? root : tree->path,
+                   tree->state_name, name);
+    cli_print_shell_word(stderr, bytes_of_text(path));
+    (void)putc('\n', stderr);
+}
+
 /* ---- Staging --------------------------------------------------------------------------------- */
 
 static const char *staged_name(char memory[STAGED_NAME_BYTES], size_t number) {
@@ -110,6 +128,8 @@ static const char *staged_name(char memory[STAGED_NAME_BYTES], size_t number) {
 
 void mirror_tree_begin(struct mirror_tree *tree, bool is_partial) {
     tree->is_partial = is_partial;
+    tree->failure.text[0] = '\0';
+    tree->plan_hash = tree->written_count = tree->deleted_count = 0;
     if (!is_partial)
         tree->has_slashed_key = tree->has_plain_key = tree->has_conflict = false;
 }
@@ -140,6 +160,21 @@ static bool stage_file(struct mirror_tree *tree, char *name, struct bytes conten
            fail(tree, "write", name);
 }
 
+/* A prefix that ends with a separator, such as app- or app:, is meant to have no slash. */
+static void warn_of_slash(struct mirror_tree *tree, struct bytes key) {
+    size_t len = strlen(tree->prefix);
+    if (tree->has_warned_of_slash || len == 0 || ispunct((unsigned char)tree->prefix[len - 1]))
+        return;
+    tree->has_warned_of_slash = true;
+    (void)fprintf(
+        stderr,
+        "phalanx: mirror: warning: the prefix %s has no final slash, so it also matches the key ",
+        tree->prefix);
+    cli_print_escaped(stderr, key);
+    (void)fprintf(stderr, ". To mirror only the folder, use %s/, and delete the extra files\n",
+                  tree->prefix);
+}
+
 bool mirror_tree_stage(struct mirror_tree *tree, struct bytes key, const struct bytes *content) {
     char text[PATH_MAX];
     size_t len = strlen(tree->prefix);
@@ -148,10 +183,15 @@ bool mirror_tree_stage(struct mirror_tree *tree, struct bytes key, const struct 
         rest.len > 0 && rest.data[0] == '/' && (len == 0 || tree->prefix[len - 1] != '/');
     const struct bytes name = is_slashed ? bytes_of(rest.data + 1, rest.len - 1) : rest;
     if (!mirror_name_is_valid(name)) {
-        if (content)
+        if (content &&
+            memmem(name.data, name.len, MIRROR_STATE_PREFIX, strlen(MIRROR_STATE_PREFIX)))
+            skip_file(tree, rest, "names that begin with " MIRROR_STATE_PREFIX " are reserved");
+        else if (content)
             skip(tree, rest, "the rest after the prefix is not a valid path inside the directory");
         return true;
     }
+    if (!is_slashed)
+        warn_of_slash(tree, key);
     tree->has_slashed_key |= is_slashed;
     tree->has_plain_key |= !is_slashed;
     tree->has_conflict |= tree->has_slashed_key && tree->has_plain_key;
@@ -209,9 +249,10 @@ static bool plan_owned(struct mirror_tree *tree, const struct mirror_entry *entr
         return fail(tree, "read", entry->name);
     } else if (S_ISREG(info.st_mode) && is_last_of_name &&
                !mirror_manifest_find(&tree->stale, entry->name)) {
-        cli_error(
-            "mirror: kept %s/%s: its key is deleted, but another program has changed the file",
-            tree->path, entry->name);
+        failure_print(&tree->failure,
+                      "kept %s/%s: its key is deleted, but another program has changed the file",
+                      tree->path, entry->name);
+        cli_error("mirror: %s", tree->failure.text);
     }
     return true;
 }
@@ -299,6 +340,7 @@ static int move_into_place(struct mirror_tree *tree, const struct mirror_entry *
         bool is_ready =
             !file->is_new || mirror_attributes_restore(tree->state, parent, file->name, staged);
         error = is_ready && renameat(tree->state, staged, parent, leaf) == 0 ? 0 : errno;
+        tree->written_count++;
     }
     (void)close(parent);
     return error;
@@ -307,18 +349,17 @@ static int move_into_place(struct mirror_tree *tree, const struct mirror_entry *
 static bool install(struct mirror_tree *tree, const struct mirror_entry *file) {
     bool is_twin = file > tree->wanted.entries && strcmp(file[-1].name, file->name) == 0;
     errno = is_twin ? ENOTDIR : file->staged != 0 ? move_into_place(tree, file) : 0;
-    tree->has_conflict |= errno == ENOTDIR;
     if (errno == 0)
         add(&tree->kept, file);
     else if (errno == ENOTDIR)
-        skip(tree, bytes_of_text(file->name),
-             "its path conflicts with another file, directory or link");
+        skip_file(tree, bytes_of_text(file->name),
+                  "its path conflicts with another file, directory or link");
     else
         return fail(tree, "replace", file->name);
     return true;
 }
 
-static bool save_manifest(const struct mirror_tree *tree) {
+static bool save_manifest(struct mirror_tree *tree) {
     return (tree->is_partial
                 ? mirror_manifest_append(&tree->added, tree->state, MIRROR_MANIFEST_NAME)
                 : mirror_manifest_save(&tree->owned, tree->state, MIRROR_MANIFEST_NAME)) ||
@@ -336,7 +377,7 @@ static bool own_added(struct mirror_tree *tree) {
     return tree->added.count == 0 || save_manifest(tree);
 }
 
-static bool prepare_rollback(const struct mirror_tree *tree) {
+static bool prepare_rollback(struct mirror_tree *tree) {
     struct mirror_manifest journal = {0};
     for (size_t i = 0; i < tree->added.count; i++) {
         const struct mirror_entry *entry = &tree->added.entries[i];
@@ -414,7 +455,6 @@ bool mirror_tree_end(struct mirror_tree *tree) {
     for (; tree->staged_count > 0; tree->staged_count--) /* most of them have been moved */
         (void)unlinkat(tree->state, staged_name(staged, tree->staged_count), 0);
     tree->has_changed = false;
-    tree->plan_hash = tree->deleted_count = 0;
     tree->is_trial = tree->is_trial && !roll_back(tree);
     return !tree->is_trial;
 }

@@ -6,6 +6,7 @@
 #ifndef PHALANX_CLI_MIRROR_TREE_H
 #define PHALANX_CLI_MIRROR_TREE_H
 
+#include "base/failure.h"
 #include "phalanx/mirror/manifest.h"
 
 struct mirror_tree {
@@ -17,6 +18,7 @@ struct mirror_tree {
     struct mirror_manifest owned;
     struct mirror_manifest reported; /* the names that the previous update skipped */
     bool is_loaded;                  /* no reload is due */
+    bool has_warned_of_slash;
     /* Since the last full update began. With the prefix p, the keys p/a and pa have the same
      * name. */
     bool has_slashed_key;
@@ -33,8 +35,10 @@ struct mirror_tree {
     struct mirror_manifest stale; /* to be deleted */
     struct mirror_manifest kept;  /* what is owned afterwards */
     size_t staged_count;
+    size_t written_count;
     size_t deleted_count;
-    uint64_t plan_hash; /* equal for updates that do the same */
+    struct failure failure; /* the last reason why a file does not match its key; empty: none */
+    uint64_t plan_hash;     /* equal for updates that do the same */
 };
 
 /* Each prefix has its own state, so mirrors can share a directory. Close it after a failure too. */
@@ -44,6 +48,9 @@ void mirror_tree_close(struct mirror_tree *tree);
 /* Somebody may move or delete the directory. The second function then starts over. */
 bool mirror_tree_is_in_place(const struct mirror_tree *tree);
 bool mirror_tree_keep_open(struct mirror_tree *tree);
+
+/* Ends a message on stderr with the absolute path of a state file, quoted for a shell. */
+void mirror_tree_print_state_path(const struct mirror_tree *tree, const char *name);
 
 /* An update takes these steps in order, and may skip to its end. A full update stages all keys of a
  * revision. A partial one stages the changes since the last accepted update, where a NULL `content`

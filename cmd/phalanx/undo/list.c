@@ -130,7 +130,7 @@ static char *command_of(const struct cli_past *d, const struct group *group) {
                 {CLI_FLAG_TLS_CA, f->tls_ca},     {CLI_FLAG_TLS_NAME, f->tls_name},
                 {CLI_FLAG_USER, f->user},         {CLI_FLAG_BACKUP, f->backup_url},
                 {CLI_FLAG_BY, group->client}};
-    uint64_t given = f->given | (group->is_interleaved ? CLI_FLAG_BIT(CLI_FLAG_BY) : 0);
+    cli_flag_set given = f->given | (group->is_interleaved ? CLI_FLAG_BIT(CLI_FLAG_BY) : 0);
     bool is_text = text_is_utf8(d->prefix) && (d->prefix.len == 0 || d->prefix.data[0] != '-');
     for (size_t i = 0; i < d->prefix.len; i++)
         is_text &= !iscntrl(d->prefix.data[i]);

@@ -1,0 +1,74 @@
+#include "phalanx/mirror/rejection.h"
+
+#include "base/mix.h"
+#include "phalanx/mirror/files.h"
+#include "phalanx/output/output.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* The first line is the hash in hexadecimal digits. The check's output follows. */
+#define FILE_NAME ".rejected"
+#define FILE_BYTES_MAX (32 + CLI_TAIL_BYTES_MAX)
+
+static uint64_t hash_of_update(const struct mirror_rejection *r) {
+    return mix_fnv(r->tree->plan_hash, bytes_of_text(r->check));
+}
+
+static void announce(const struct mirror_rejection *r, int64_t revision) {
+    cli_error("mirror: the check rejected revision %" PRId64 ": %s keeps its previous files",
+              revision, r->tree->path);
+    if (!r->is_stored)
+        return;
+    (void)fputs("phalanx: mirror: push a correction. To check the same files again, run: rm",
+                stderr);
+    mirror_tree_print_state_path(r->tree, FILE_NAME);
+}
+
+static void load(struct mirror_rejection *r) {
+    char text[FILE_BYTES_MAX] = "", *rest = NULL;
+    int fd = openat(r->tree->state, FILE_NAME, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    r->is_stored = read(fd, text, sizeof text - 1) >= 0;
+    (void)close(fd);
+    r->hash = strtoull(text, &rest, 16);
+    r->output.text[0] = '\0';
+    cli_tail_add_line(&r->output, rest + strspn(rest, "\n"));
+}
+
+bool mirror_rejection_applies(struct mirror_rejection *r, int64_t revision) {
+    bool is_announced = r->hash != 0;
+    if (!is_announced)
+        load(r);
+    if (r->check == NULL || r->hash != hash_of_update(r) || mirror_rejection_is_lifted(r)) {
+        (void)unlinkat(r->tree->state, FILE_NAME, 0); /* usually there is none */
+        *r = (struct mirror_rejection){.tree = r->tree, .check = r->check};
+        return false;
+    }
+    if (!is_announced) {
+        cli_error("mirror: an earlier check of these files ended with:\n%s", r->output.text);
+        announce(r, revision);
+    }
+    return true;
+}
+
+void mirror_rejection_add(struct mirror_rejection *r, int64_t revision) {
+    char text[FILE_BYTES_MAX];
+    if (r->tree->has_changed) { /* otherwise, checking again exposes nothing */
+        r->hash = hash_of_update(r);
+        (void)snprintf(text, sizeof text, "%016" PRIx64 "\n%s", r->hash, r->output.text);
+        r->is_stored = mirror_file_replace(r->tree->state, FILE_NAME, bytes_of_text(text));
+        if (!r->is_stored)
+            cli_error("mirror: cannot store the rejection in %s: %s; the next start checks again",
+                      r->tree->path, strerror(errno));
+    }
+    announce(r, revision);
+}
+
+bool mirror_rejection_is_lifted(const struct mirror_rejection *r) {
+    return r->is_stored && faccessat(r->tree->state, FILE_NAME, F_OK, 0) != 0 && errno == ENOENT;
+}

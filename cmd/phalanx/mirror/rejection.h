@@ -1,0 +1,29 @@
+/* The update that -check has rejected last. A check needs the new files in place, where a starting
+ * service would read them. So the rejection is stored, and the same update is not tried again until
+ * the operator deletes that record. */
+#ifndef PHALANX_CLI_MIRROR_REJECTION_H
+#define PHALANX_CLI_MIRROR_REJECTION_H
+
+#include "phalanx/keys/capture.h"
+#include "phalanx/mirror/tree.h"
+
+/* The caller sets the first two fields, and zeroes the others. */
+struct mirror_rejection {
+    const struct mirror_tree *tree;
+    const char *check; /* NULL: there is none */
+    struct cli_tail output;
+    uint64_t hash; /* of the plan and the command; 0: nothing is rejected */
+    bool is_stored;
+};
+
+/* Whether the check has rejected the tree's planned update before; a new process says so on stderr.
+ * The rejection of any other update is forgotten. */
+bool mirror_rejection_applies(struct mirror_rejection *rejection, int64_t revision);
+
+/* Records that the check has rejected the update with `output`, and says so on stderr. */
+void mirror_rejection_add(struct mirror_rejection *rejection, int64_t revision);
+
+/* Whether the operator has asked for a new check. */
+bool mirror_rejection_is_lifted(const struct mirror_rejection *rejection);
+
+#endif

@@ -1,0 +1,58 @@
+/* What a mirror tells about its host: a JSON object in the leased key MIRROR_REPORTS PREFIX/HOST.
+ * The dashboard reads it too, in src/debug/page/mirrors.js. */
+#ifndef PHALANX_CLI_MIRROR_REPORT_H
+#define PHALANX_CLI_MIRROR_REPORT_H
+
+#include "base/bounds.h"
+#include "phalanx/keys/capture.h"
+
+#define MIRROR_REPORTS ".phalanx-mirrors/"
+
+/* JSON takes up to six bytes for one of the output. */
+#define MIRROR_REPORT_BYTES_MAX (256 + 6 * CLI_TAIL_BYTES_MAX)
+
+enum mirror_state {
+    MIRROR_UNKNOWN, /* a reader does not understand the report */
+    MIRROR_PENDING, /* the check or the reload is running */
+    MIRROR_LOADED,
+    MIRROR_REJECTED,
+    MIRROR_RELOAD_FAILED,
+    MIRROR_FAILED,    /* a file could not be written */
+    MIRROR_DUPLICATE, /* two mirrors use this key, so either could hide the other's failure */
+    MIRROR_VANISHED,  /* a reader has seen the report disappear */
+};
+
+struct mirror_report {
+    enum mirror_state state;
+    int64_t revision; /* of the files in place */
+    /* The content that `state` is about. A compaction can hide the revision of a delete, but not its
+     * effect on the number of keys. */
+    int64_t target_revision;
+    int64_t key_count;
+    uint64_t cluster_id;
+    struct cli_tail output;
+};
+
+const char *mirror_state_name(enum mirror_state state);
+
+/* Returns the slash that makes a prefix a folder, or "" if it needs none. */
+const char *mirror_missing_slash(const char *prefix);
+
+/* With an empty host, this is the prefix of all reports of that folder. False: it is too long. */
+bool mirror_report_key(const char *prefix, const char *host,
+                       char ret_key[static KEY_BYTES_MAX + 1]);
+
+/* Adds the fields to an open object. */
+struct json;
+void mirror_report_put_fields(const struct mirror_report *report, struct json *json);
+
+struct bytes mirror_report_encode(const struct mirror_report *report,
+                                  char memory[static MIRROR_REPORT_BYTES_MAX]);
+
+/* Accepts any bytes. What is not a report has the state MIRROR_UNKNOWN. */
+struct mirror_report mirror_report_decode(struct bytes value);
+
+/* Prints the state as the rest of a line on stdout, and below it the output, escaped. */
+void mirror_report_print(const struct mirror_report *report);
+
+#endif

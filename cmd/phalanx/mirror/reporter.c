@@ -1,0 +1,181 @@
+#include "phalanx/mirror/reporter.h"
+
+#include "os/clock.h"
+#include "os/thread.h"
+#include "phalanx/keys/lease.h"
+#include "phalanx/output/output.h"
+
+#include <stdlib.h>
+
+#define COMMAND "mirror: cannot report"
+
+/* The 12 s that remain at a renewal cover a failover. */
+#define TTL_S_DEFAULT 15
+#define RENEWALS_PER_TTL 5
+#define RENEWAL_MS_MAX 3000
+
+#define WITHDRAW_MS_MAX 2000
+
+static const struct mirror_report duplicate = {
+    MIRROR_DUPLICATE,
+    .output = {"two mirrors of this prefix report under this name; give each its own -hostname"}};
+
+struct mirror_reporter {
+    const char *key;
+    int64_t ttl_s;
+    pthread_t thread;
+    /* Only the thread uses these. */
+    struct cli_caller *caller;
+    int64_t lease;         /* 0: none */
+    int64_t rival_lease;   /* of another mirror that has overwritten the key; 0: none */
+    bool has_written;      /* with this lease. Until then, another lease is that of a predecessor */
+    enum rpc_code failure; /* of the last attempt, which is not logged again */
+    /* The lock protects the rest. */
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    struct mirror_report report;
+    bool is_new;
+    bool is_stopping;
+    bool has_stopped;
+};
+
+/* ---- Requests -------------------------------------------------------------------------------- */
+
+static bool call(struct mirror_reporter *r, struct kv_request request, const struct kv_txn *txn,
+                 struct kv_response *ret_response) {
+    cli_caller_expect(r->caller, r->failure);
+    return cli_caller_etcd(r->caller, COMMAND, &request, txn, true, ret_response) == CLI_EXIT_OK;
+}
+
+static bool keep_lease(struct mirror_reporter *r) {
+    const struct kv_request renew = {.operation = KV_LEASE_RENEW, .lease = r->lease};
+    const struct kv_request grant = {.operation = KV_LEASE_GRANT, .ttl_s = r->ttl_s};
+    struct kv_response response = {0};
+    if (r->lease != 0 && !call(r, renew, NULL, &response))
+        return false;
+    if (response.ttl_s > 0)
+        return true;
+    r->has_written = false;
+    r->lease = call(r, grant, NULL, &response) ? response.lease : 0;
+    return r->lease != 0;
+}
+
+static bool forget_stopped_rival(struct mirror_reporter *r) {
+    const struct kv_request read = {.operation = KV_LEASE_READ, .lease = r->rival_lease};
+    struct kv_response response = {0};
+    if (r->rival_lease != 0 && !call(r, read, NULL, &response))
+        return false;
+    if (response.ttl_s < 0)
+        r->rival_lease = 0;
+    return true;
+}
+
+/* Writes only if the key differs, as it does after a new report, a delete or a restore. */
+static bool keep_key(struct mirror_reporter *r, const struct mirror_report *report) {
+    char memory[MIRROR_REPORT_BYTES_MAX];
+    const struct bytes key = bytes_of_text(r->key);
+    struct kv_response response;
+    if (!call(r, (struct kv_request){.operation = KV_RANGE, .range.span.key = key}, NULL,
+              &response))
+        return false;
+    const struct kv_item *item = response.result.item_count > 0 ? response.result.items : NULL;
+    bool is_current = item && item->lease != 0 && r->has_written;
+    if (is_current && item->lease != r->lease && item->lease != r->rival_lease) {
+        cli_error(COMMAND ": %s: %s", r->key, duplicate.output.text);
+        r->rival_lease = item->lease;
+    }
+    const struct bytes value =
+        mirror_report_encode(r->rival_lease != 0 ? &duplicate : report, memory);
+    if (is_current && bytes_equal(item->value, value))
+        return true;
+    const struct kv_op put = {KV_OP_PUT, .put = {.key = key, .value = value, .lease = r->lease}};
+    const struct kv_txn txn = {.success = &put, .success_count = 1};
+    if (!call(r, (struct kv_request){.operation = KV_TXN}, &txn, &response))
+        return false;
+    r->has_written = true;
+    return true;
+}
+
+static void publish(struct mirror_reporter *r, const struct mirror_report *report) {
+    if (keep_lease(r) && forget_stopped_rival(r) && keep_key(r, report) && r->failure != RPC_OK)
+        cli_error("mirror: the report in %s is up to date again", r->key);
+    r->failure = cli_caller_code(r->caller);
+}
+
+/* ---- The thread ------------------------------------------------------------------------------ */
+
+static void raise_flag(struct mirror_reporter *r, bool *flag) {
+    pthread_mutex_lock(&r->lock);
+    *flag = true;
+    pthread_cond_broadcast(&r->changed);
+    pthread_mutex_unlock(&r->lock);
+}
+
+/* Waits for a new report or the next renewal. False: the reporter is stopping. */
+static bool wait_for_report(struct mirror_reporter *r, struct mirror_report *ret_report) {
+    const struct timespec until =
+        clock_after(least((uint64_t)r->ttl_s * 1000 / RENEWALS_PER_TTL, RENEWAL_MS_MAX));
+    pthread_mutex_lock(&r->lock);
+    while (!r->is_new && !r->is_stopping &&
+           pthread_cond_timedwait(&r->changed, &r->lock, &until) == 0)
+        continue;
+    *ret_report = r->report;
+    r->is_new = false;
+    bool is_stopping = r->is_stopping;
+    pthread_mutex_unlock(&r->lock);
+    return !is_stopping;
+}
+
+static void *run(void *context) {
+    struct mirror_reporter *r = context;
+    for (struct mirror_report report; wait_for_report(r, &report);)
+        if (report.state != MIRROR_UNKNOWN)
+            publish(r, &report);
+    cli_caller_expect(r->caller, RPC_NOT_FOUND);
+    if (r->lease != 0)
+        (void)cli_lease_revoke(r->caller, COMMAND, r->lease); /* otherwise it expires */
+    raise_flag(r, &r->has_stopped);
+    return NULL;
+}
+
+struct mirror_reporter *mirror_reporter_new(const struct cli_caller *caller,
+                                            const struct cli_flags *flags, const char *key) {
+    struct mirror_reporter *r = calloc(1, sizeof *r);
+    CHECK(r != NULL);
+    r->key = key;
+    r->ttl_s = flags->ttl_s != 0 ? flags->ttl_s : TTL_S_DEFAULT;
+    r->caller = cli_caller_new_beside(caller, flags);
+    CHECK(r->caller != NULL); /* the same addresses were valid before */
+    /* A member that hangs must leave time to renew the lease at another one. */
+    cli_caller_set_timeout(r->caller, least(flags->timeout_ms, (uint64_t)r->ttl_s * 1000 / 2));
+    CHECK(pthread_mutex_init(&r->lock, NULL) == 0);
+    clock_cond_init(&r->changed);
+    r->thread = thread_start("reporter", run, r);
+    return r;
+}
+
+void mirror_reporter_set(struct mirror_reporter *r, const struct mirror_report *report) {
+    pthread_mutex_lock(&r->lock);
+    r->report = *report;
+    r->is_new = true;
+    pthread_cond_broadcast(&r->changed);
+    pthread_mutex_unlock(&r->lock);
+}
+
+void mirror_reporter_withdraw(struct mirror_reporter *r) {
+    const struct timespec until = clock_after(WITHDRAW_MS_MAX);
+    raise_flag(r, &r->is_stopping);
+    pthread_mutex_lock(&r->lock);
+    while (!r->has_stopped && pthread_cond_timedwait(&r->changed, &r->lock, &until) == 0)
+        continue;
+    pthread_mutex_unlock(&r->lock);
+}
+
+void mirror_reporter_free(struct mirror_reporter *r) {
+    raise_flag(r, &r->is_stopping);
+    CHECK(pthread_join(r->thread, NULL) == 0);
+    pthread_cond_destroy(&r->changed);
+    pthread_mutex_destroy(&r->lock);
+    cli_caller_free(r->caller);
+    free(r);
+}
