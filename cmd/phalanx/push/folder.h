@@ -8,7 +8,7 @@
 struct push_file {
     struct bytes key;
     struct bytes content;
-    bool is_skipped; /* a symbolic link, a special file or an empty submodule; it has no content */
+    bool is_skipped; /* it has no content: a special file, an empty submodule, or a bad link */
 };
 
 /* The caller sets the first two fields, zeroes the others, and closes `arena` at the end. */
@@ -23,8 +23,9 @@ struct push_folder {
     struct arena arena;
 };
 
-/* Follows no symbolic link below the directory, and names each skipped file on stderr. `.git` and a
- * mirror's own files are ignored. False: something is unreadable, and a line on stderr says so. */
+/* Follows symbolic links that stay inside the directory. `.git` and a mirror's own files are
+ * ignored. Skipped files, and modes that the hosts will not get, are named on stderr. False:
+ * something is unreadable, and a line on stderr says so. */
 MUST_USE bool push_folder_read(struct push_folder *folder);
 
 /* Whether the key is that of a skipped file, or lies below one, as it does if the file is a link to
