@@ -1,8 +1,13 @@
-"""The CPU time of `phalanx mirror` for one changed key, with a small and a large prefix."""
+"""The CPU time of `phalanx mirror` for one changed key, with a small and a large prefix, and the time until
+many mirrors confirm a push."""
 
+import contextlib
+import json
 import pathlib
+import statistics
 import subprocess
 import tempfile
+import time
 
 from du_growth import cli
 
@@ -10,6 +15,11 @@ SIZES = 2000, 20000
 ROUNDS = 15
 GOAL_MS = 10
 RATIO_MAX = 2
+
+HOSTS = 200
+PUSHES = 5
+CONFIRM_GOAL_S = 2
+IDLE_S = 16  # longer than the TTL of a report
 
 
 def cpu_ms(process):
@@ -37,7 +47,42 @@ def change_ms(programs, server, keys):
             mirror.terminate()
 
 
+def confirmations(programs, server, folder):
+    """Returns the duration of each `push -wait`, and the number of revisions that the idle mirrors then write."""
+    phalanx = [programs.bin / "phalanx", "-addr", server.address, "-timeout", "60s"]
+    (folder / "git").mkdir()
+
+    def push(content):
+        (folder / "git/app.conf").write_text(str(content))
+        started_at = time.monotonic()
+        done = subprocess.run([*phalanx, "push", folder / "git", "fleet/", "-wait", "2m", "-hosts", str(HOSTS), "-o",
+                               "json"], capture_output=True, check=True)
+        return time.monotonic() - started_at, json.loads(done.stdout.splitlines()[0])["revision"]
+
+    with contextlib.ExitStack() as stack:
+        for name in map(str, range(HOSTS)):
+            mirror = subprocess.Popen([*phalanx, "mirror", "fleet/", folder / name, "-report", "-hostname", name],
+                                      stderr=subprocess.DEVNULL)
+            stack.callback(stack.enter_context(mirror).kill)
+        durations_s = [push(number)[0] for number in range(PUSHES + 1)][1:]  # the first waits for the mirrors to start
+        before = push(PUSHES)[1]
+        time.sleep(IDLE_S)
+        return durations_s, push(PUSHES)[1] - before
+
+
+def measure_fleet(programs, results):
+    with programs.phalanx("fleet") as server, tempfile.TemporaryDirectory() as folder:
+        server.wait_until_open()
+        durations_s, idle_writes = confirmations(programs, server, pathlib.Path(folder))
+    median_s, max_s = statistics.median(durations_s), max(durations_s)
+    results.add("push_wait", hosts=HOSTS, median_s=median_s, max_s=max_s, idle_writes=idle_writes)
+    print(f"bench: mirror: {HOSTS} mirrors confirm a push in {median_s:.2f} s, at most {max_s:.2f} s: "
+          f"{max_s / CONFIRM_GOAL_S:.2f} of the goal of {CONFIRM_GOAL_S} s. Idle, they write {idle_writes} times "
+          "(goal: 0)", flush=True)
+
+
 def measure(programs, results):
+    measure_fleet(programs, results)
     with programs.phalanx("mirror") as server:
         server.wait_until_open()
         small_ms, large_ms = (change_ms(programs, server, keys) for keys in SIZES)

@@ -28,7 +28,7 @@
 #   throughput   one node: operations a second, latency
 #   footprint    one node: memory, bytes written, starts; includes du
 #   undo         one node: `phalanx undo` of 100,000 keys beside their import; also part of bulk
-#   mirror       one node: CPU time of `phalanx mirror` per change, by the number of keys; also part of bulk
+#   mirror       one node: CPU time of `phalanx mirror` per change, and `push -wait` with 200 mirrors; also part of bulk
 #   du           one node: CPU time of `phalanx du` with BENCH_MANY_KEYS keys, and with a tenth of them
 #   cluster      clusters: operations a second with so many in flight; latency at equal rates, of
 #                calls that come at given moments whatever the answers do; memory, bytes written,

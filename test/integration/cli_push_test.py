@@ -193,5 +193,65 @@ def a_certificates_user_learns_which_right_it_lacks(story):
         expect(push(*flags).status == OK, right)
 
 
+@test
+def follows_links_inside_the_folder_but_never_into_git(story):
+    sh, folder = start(story)
+    path = write(folder, {"available/shop": b"new", "enabled/shop": b"old", ".git/config": b"secret"})
+    write(story.directory / "files2", {"a": b"secret"})
+    sh.ok("push", path, "app")
+    (folder / "enabled/shop").unlink()
+    for name, target in {"enabled/shop": "../available/shop", "all": "enabled", "full": f"{path}/all/shop"}.items():
+        (folder / name).symlink_to(target)
+    sh.ok("push", path, "app", "-delete")
+    wanted = dict.fromkeys(["app/available/shop", "app/enabled/shop", "app/all/shop", "app/full"], "new")
+    expect(sh.keys() == wanted, sh.keys())
+    bad = {"git": ".git", "token": "git/config", "neighbor": "../files2/a", "self": "self", "dangling": "none",
+           "available/up": "..", "available/here": "."}
+    for name, target in bad.items():
+        (folder / name).symlink_to(target)
+    status, _, err = sh("push", path, "app")
+    expect(status == OK and err.count(b"skipped") == len(bad) and sh.keys() == wanted, err)
+    status, _, err = sh("push", write(folder, {"more": b"1"}), "app", "-wait", "1m")
+    expect(status == ERROR and b"nothing was changed" in err and sh.keys() == wanted, err)
+
+
+@test
+def names_the_modes_that_hosts_will_not_get(story):
+    sh, folder = start(story)
+    path = write(folder, dict.fromkeys(["run.sh", ".env", "keys/a", "plain"], b"1"))
+    sh.ok("push", path, "app")
+    for name, mode in {"run.sh": 0o755, ".env": 0o600, "keys": 0o700, "plain": 0o444}.items():
+        (folder / name).chmod(mode)
+    status, _, err = sh("push", path, "app")
+    said = b"run.sh is executable", b"chmod +x", b".env is private", b"keys is private", b"git archive"
+    expect(status == OK and all(words in err for words in said) and b"/plain" not in err, err)
+
+
+@test
+def split_loads_what_one_revision_cannot_hold(story):
+    for settings in {}, {"REQUEST_BYTES_MAX": 200_000, "TXN_OPS_MAX": 16}:
+        sh, folder = start(story, **settings)
+        path = write(folder, {str(n): b"x" * 7000 for n in range(300)})
+        sh.fails(ERROR, "push", path, "app", says=["nothing was changed", "-split"])
+        sh.ok("push", path, "app", "-split", "-dry-run")
+        sh.fails(ERROR, "push", write(folder, {"z": bytes(2_000_000)}), "app", "-split", says=["app/z has 2000000"])
+        (folder / "z").unlink()
+        result = sh.json("push", path, "app", "-split")
+        expect(result["first_revision"] == 2 and sh.ok("push", path, "app") == b"no changes\n", result)
+        small = sh.json("push", write(folder, {"1": b"", "2": b""}), "app", "-split")
+        expect(small["revision"] == result["revision"] + 1)
+
+
+@test
+def a_split_push_that_stops_midway_says_so(story):
+    sh, folder = start(story)
+    relay = Relay(story, sh.address)
+    relay.interfere = lambda send, _: (send(), sh.ok("put", "app/0", "theirs"))[0]
+    push = "push", write(folder, {str(n): b"1" for n in range(4001)}), "app", "-split", "-addr", relay.address
+    status, _, err = sh(*push)
+    expect(status == ERROR and b"a part of the changes is stored" in err and b"nothing" not in err, err)
+    expect(len(changes(sh.json(*push))) == 2)
+
+
 if __name__ == "__main__":
     main()
