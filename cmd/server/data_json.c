@@ -4,6 +4,7 @@
 
 /* Values are truncated: the replica's thread prints them, and a page must fit a gRPC message. */
 #define SHOWN_VALUE_BYTES_MAX (16 * KIB)
+#define SHOWN_BYTES_MAX (20 * SHOWN_VALUE_BYTES_MAX)
 
 /* Writes a key as text and in hex. Links use the hex, as the text is ambiguous for binary keys. */
 static void put_key(struct json *j, struct bytes key, bool is_cut) {
@@ -162,6 +163,28 @@ void data_json_print(enum kv_inspection_kind kind, const struct kv_inspected *in
     json_i64(&j, "revision", inspected->revision);
     views[kind].put(&j, inspected);
     json_bool(&j, "more", inspected->has_more);
+    json_close(&j, '}');
+    text_put(w, "\n");
+}
+
+void data_json_print_values(const struct kv_response *response, struct text_writer *w) {
+    struct json j = {.w = w};
+    size_t count = 0;
+    json_open(&j, NULL, '{');
+    json_open(&j, "items", '[');
+    for (size_t bytes = 0; count < response->item_count && bytes < SHOWN_BYTES_MAX; count++) {
+        const struct kv_item *item = &response->items[count];
+        size_t len = least(item->value.len, SHOWN_VALUE_BYTES_MAX);
+        json_open(&j, NULL, '{');
+        put_key(&j, item->key, false);
+        json_bytes(&j, "value", bytes_of(item->value.data, len));
+        json_bool(&j, "value_is_cut", len < item->value.len);
+        json_bool(&j, "has_lease", item->lease != 0);
+        json_close(&j, '}');
+        bytes += item->key.len + len;
+    }
+    json_close(&j, ']');
+    json_bool(&j, "more", response->has_more || count < response->item_count);
     json_close(&j, '}');
     text_put(w, "\n");
 }

@@ -210,9 +210,11 @@ enum status server__browse(void *context, const struct debug_client *client, str
 
 /* What a page shows at once. */
 #define LOCKS_MAX 100
+#define VALUES_MAX 1000
 
 struct view {
     struct kv_inspection inspection;
+    struct range range;
     struct text_writer *w;
 };
 
@@ -231,6 +233,27 @@ static bool read_query(const struct debug_query *query, struct kv_inspection *in
     return true;
 }
 
+static void take_values(void *context, const struct kv_response *response) {
+    struct view *view = context;
+    data_json_print_values(response, view->w);
+}
+
+/* False: no view has this name. */
+static bool make_request(const struct debug_query *query, struct view *view,
+                         struct question *question) {
+    if (strcmp(query->view, "values") == 0) {
+        question->request =
+            (struct kv_request){.operation = KV_SCAN, .is_stale = true, .limit = VALUES_MAX};
+        question->take = take_values;
+        return find_range(&view->range, query->prefix, (struct bytes){0}, &question->request);
+    }
+    if (!read_query(query, &view->inspection))
+        return false;
+    question->request = kv_inspection_request(&view->inspection, true);
+    question->take = take_inspected;
+    return true;
+}
+
 static int fail(struct text_writer *w, int code, const char *text) {
     text_put(w, text);
     return code;
@@ -240,11 +263,9 @@ int server__inspect(void *context, const struct debug_client *client,
                     const struct debug_query *query, struct text_writer *w) {
     struct auth_login login;
     struct view view = {.w = w};
-    if (!read_query(query, &view.inspection))
-        return fail(w, 400, "view must be usage, locks, leases or versions\n");
-    struct question question = {.request = kv_inspection_request(&view.inspection, true),
-                                .take = take_inspected,
-                                .context = &view};
+    struct question question = {.context = &view};
+    if (!make_request(query, &view, &question))
+        return fail(w, 400, "view must be usage, locks, leases, values or versions\n");
     enum status status = log_in(context, client, &login);
     question.request.caller = login.caller;
     if (status == STATUS_OK)

@@ -7,6 +7,7 @@ import subprocess
 import time
 
 from support import expect, main, test
+from support.background import Background
 from support.browser import Browser, find_browser
 from support.cluster import STEADY, Port
 from support.pages import Session
@@ -508,6 +509,29 @@ def the_data_tab_leads_from_folders_to_a_diff(story):
     browser.wait("/^[\\d.]+ kB$/.test(document.getElementById('figure-size').innerText)", "the store's size")
     expect(browser.evaluate(IS_MARKED), "it was loaded again")
     expect_quiet(browser)
+
+
+@test
+def the_data_tab_lists_mirrors_for_those_who_may_read_their_reports(story):
+    server = story.server(BCRYPT_COST=4, DEBUG_KEYS="on").start()
+    client = server.client()
+    client.put("p/1", "x" * 300 + EVIL)
+    client.put(".phalanx-mirrors/q/hidden", "{}")
+    enable(client, *READER, 'Auth/RoleGrantPermission name:"reader" '
+           'perm:{permType:READWRITE key:".phalanx-mirrors/p/" range_end:".phalanx-mirrors/p0"}')
+    for name, check in ("a", "true"), ("b", "! cat b/1"):
+        Background(story, server.address, "mirror", "p/", name, "-report", "-hostname", name, "-check", check, "-user", "ann:a")
+    url = Background(story, server.address, "dashboard", "-user", "ann:a").wait_for("\n").output().split()[0]
+    browser = Browser(story)
+    browser.open(url + "#data?prefix=p/")
+    wait_for_cells(browser, "#mirrors-table", [["b", "p/", "\u2013", "rejected revision 2"], ["a", "p/", "2", "loaded revision 2"]])
+    expect(count(browser, "#mirrors [data-tone=bad]") == 1)
+    expect(EVIL in browser.text("#mirrors") and count(browser, ".evil") == 0, "output became a part of the page")
+    expect_to_fit(browser)
+    expect_quiet(browser)
+    reports = "debug/data?view=values&prefix=.phalanx-mirrors/"
+    expect(browser.evaluate(f"fetch('{reports}').then((response) => response.status)") == 403)
+    expect(server.http(f"/{reports}p/")[0] == 401)
 
 
 @test

@@ -1,11 +1,13 @@
 // The data tab: a folder or a key, as this node has it. Each of its panels is { ids, url(place), show(body,
-// place) }, where show() returns the note below it.
+// place) }, where show() returns the note below it, or null to hide the panel. A panel with isAllowed(place, readable)
+// is left out for users who may not read its keys.
 
 import { byId, element, setAttributes, setText } from './dom.js';
 import { createFolders } from './folders.js';
 import { clock, iso } from './format.js';
 import { createKeys } from './keys.js';
 import { createLeases, createLocks } from './locks.js';
+import { createMirrors } from './mirrors.js';
 import { folderEnds, folderLink, hexOfName, keyLink, nameOfHex, readPlace } from './names.js';
 import { createVersions } from './versions.js';
 
@@ -31,8 +33,7 @@ function showCrumbs({ hex, isKey }) {
 const linkOf = ({ key_hex: hex, is_prefix: isPrefix }) => (isPrefix ? folderLink(hex) : keyLink(hex));
 
 // Lists what a user without access to all keys may read. Returns the link to the first of it, or else null.
-async function showReadable() {
-  const { readable } = await fetchBody('debug/data?view=readable');
+function showReadable(readable) {
   const isRestricted = readable[0]?.key_hex !== '';
   byId('readable').hidden = !isRestricted;
   byId('readable').replaceChildren(
@@ -52,14 +53,15 @@ function showTab(isData) {
 
 // Shows a panel's note, and its first section. The others appear only with a response.
 function showNote({ ids }, text, hasBody) {
-  ids.forEach((id, i) => { byId(id).hidden = i > 0 && !hasBody; });
+  ids.forEach((id, i) => { byId(id).hidden = text === null || (i > 0 && !hasBody); });
   byId(ids[0]).classList.toggle('is-empty', !hasBody);
-  setText(byId(`${ids[0]}-note`), text);
+  setText(byId(`${ids[0]}-note`), text ?? '');
 }
 
 // Calls leftTab() when the overview is shown again.
 export function createData(leftTab) {
   const [folders, locks, leases, versions] = [createFolders(), createLocks(), createLeases(), createVersions()];
+  const mirrors = createMirrors();
   const keys = createKeys((after) => {
     place = { ...place, after };
     load([keys]);
@@ -74,7 +76,7 @@ export function createData(leftTab) {
 
   function panelsHere() {
     if (place.isKey) return [versions];
-    return place.hex === '' ? [keys, folders, locks, leases] : [keys, folders, locks];
+    return place.hex === '' ? [keys, mirrors, folders, locks, leases] : [keys, mirrors, folders, locks];
   }
 
   // One request at a time, so that the status gets through between them.
@@ -84,13 +86,15 @@ export function createData(leftTab) {
     shown = stateOf(status);
     isIdle = false;
     let hasFailed = false;
-    const start = await showReadable().catch(() => null); // the first panel reports a failure
+    const { readable } = await fetchBody('debug/data?view=readable').catch(() => ({})); // the first panel reports a failure
     if (number !== newest) return;
+    const start = readable && showReadable(readable);
     if (start && place.hex === '') {
       location.replace(start);
       return;
     }
     for (const panel of panels) {
+      if (readable && panel.isAllowed?.(place, readable) === false) continue;
       const result = await fetchBody(panel.url(place)).then((body) => ({ body }), (error) => ({ error }));
       if (number !== newest) return;
       if (result.error) {
@@ -122,7 +126,7 @@ export function createData(leftTab) {
     place = readPlace(location.hash);
     shown = null;
     newest += 1;
-    [folders, locks, leases, versions, keys].flatMap(({ ids }) => ids).forEach((id) => { byId(id).hidden = true; });
+    [mirrors, folders, locks, leases, versions, keys].flatMap(({ ids }) => ids).forEach((id) => { byId(id).hidden = true; });
     showTab(place !== null);
     if (place) {
       showCrumbs(place);
