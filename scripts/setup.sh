@@ -79,8 +79,10 @@ test_packages=(
     busybox
     dnsmasq-base
     e2fsprogs
+    git
     haproxy
     iproute2
+    nginx
     original-awk
     prometheus
     python3-cryptography
@@ -145,7 +147,7 @@ case "${1:-all}" in
     lint) wanted=("${lint_packages[@]}") ;;
     suite)
         wanted=("${test_packages[@]}" "${browser_packages[@]}" spin dpkg-dev
-            fish git jq lintian man-db skopeo zsh)
+            fish jq lintian man-db skopeo zsh)
         command -v go >/dev/null || wanted+=(golang-go)
         command -v npm >/dev/null || wanted+=(npm)
         ;;
