@@ -153,7 +153,7 @@ case "${1:-all}" in
         ;;
     debootstrap) wanted=(debootstrap) ;;
     containers) wanted=(binutils debootstrap iptables) ;;
-    systemd) wanted=(dbus dpkg-dev systemd) ;;
+    systemd) wanted=(curl dbus dpkg-dev iptables systemd) ;;
     docker) wanted=(docker.io) ;;
     go) wanted=(golang-go) ;;
     node) wanted=(npm) ;;
