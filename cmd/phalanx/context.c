@@ -5,7 +5,9 @@
 #include "os/text_file.h"
 #include "phalanx/client/tls.h"
 #include "phalanx/commands.h"
+#include "phalanx/host.h"
 #include "phalanx/output/output.h"
+#include "phalanx/variable_file.h"
 #include "pki/pem.h"
 
 #include <dirent.h>
@@ -70,10 +72,14 @@ static const char *current_name(char target[static PATH_MAX]) {
     return len > 0 ? basename(target) : "";
 }
 
+static bool has_address(const struct cli_flags *flags) {
+    return (flags->given & CLI_FLAG_BIT(CLI_FLAG_ADDR)) || *variable(variables[ADDR]);
+}
+
 /* The context that commands use. Empty: none. */
 static const char *effective_name(const struct cli_flags *flags, char target[static PATH_MAX]) {
-    bool has_address = (flags->given & CLI_FLAG_BIT(CLI_FLAG_ADDR)) || *variable(variables[ADDR]);
-    const char *name = *flags->context || has_address ? flags->context : current_name(target);
+    const char *name =
+        *flags->context || has_address(flags) ? flags->context : current_name(target);
     return strcmp(name, "none") == 0 ? "" : name;
 }
 
@@ -97,16 +103,33 @@ static void make_folders(char *path) {
 
 /* ---- Reading --------------------------------------------------------------------------------- */
 
+static const char *without_spaces_at_commas(char *list) {
+    char *to = list;
+    for (const char *from = list; *from != '\0'; from++)
+        if (*from != ' ' || !(from[strspn(from, " ")] == ',' || (to > list && to[-1] == ',')))
+            *to++ = *from;
+    *to = '\0';
+    return list;
+}
+
+/* A password or a file's name may end in a space, and `context save` writes it without quotes. */
+static const char *read_value(size_t index, char *text) {
+    if (index == ADDR)
+        return without_spaces_at_commas(cli_variable_unquote(text));
+    text += strspn(text, " \t");
+    bool is_literal = index == USER ? strchr(text, ':') && !strchr("\"'", text[0])
+                                    : index >= FIRST_PATH && access(text, F_OK) == 0;
+    return is_literal ? text : cli_variable_unquote(text);
+}
+
 static bool take_line(char *line) {
-    line[strcspn(line, "\n")] = '\0';
-    line += strspn(line, " \t");
-    char *equals = strchr(line, '=');
-    if (line[0] == '\0' || line[0] == '#' || equals == NULL)
-        return line[0] == '\0' || line[0] == '#';
-    *equals = '\0';
+    char *text = NULL;
+    const char *name = cli_variable_split(line, &text);
+    if (name == NULL || name[0] == '\0')
+        return name != NULL;
     for (size_t i = 0; i < COUNT; i++)
-        if (strcmp(line, variables[i]) == 0)
-            return setenv(line, equals + 1, true) == 0;
+        if (strcmp(name, variables[i]) == 0)
+            return setenv(name, read_value(i, text), true) == 0;
     return false;
 }
 
@@ -141,6 +164,8 @@ static bool is_of_application(bool has_tls, const char *user) {
 bool cli_context_apply(struct cli_flags *flags) {
     char target[PATH_MAX], path[PATH_MAX];
     const char *name = effective_name(flags, target);
+    if (name[0] == '\0' && flags->context[0] == '\0')
+        cli_host_apply(flags, has_address(flags));
     if (name[0] == '\0')
         return true;
     if (!is_name(name))
@@ -170,7 +195,7 @@ bool cli_context_owns_secret(const char *entry) {
     for (size_t i = 0; i < sizeof secrets / sizeof secrets[0] && is_applied; i++)
         if (strncmp(entry, secrets[i], strlen(secrets[i])) == 0)
             return true;
-    return false;
+    return cli_host_owns(entry);
 }
 
 /* ---- Commands -------------------------------------------------------------------------------- */

@@ -10,6 +10,7 @@
  *
  * Credentials must not reach another cluster. So a context replaces the variables of all
  * credentials, and the current one applies only if no address is given. Flags always win.
+ * Without any context, the settings of the local service apply (host.h).
  *
  * Returns false, and prints the reason to stderr, if the context cannot be read. */
 MUST_USE bool cli_context_apply(struct cli_flags *flags);

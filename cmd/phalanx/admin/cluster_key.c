@@ -3,6 +3,7 @@
 #include "os/file_attributes.h"
 #include "phalanx/client/tls.h"
 #include "phalanx/commands.h"
+#include "phalanx/host.h"
 #include "phalanx/output/output.h"
 #include "pki/pem.h"
 #include "pki/pki.h"
@@ -132,6 +133,7 @@ static void print_files(const struct file *files, uint64_t expires_at_s, bool is
 
 static bool read_key(struct cluster_key *ret_key) {
     char text[CLI_KEYS_BYTES_MAX];
+    cli_host_use_cluster_key();
     if (!cli_cluster_key_read(text))
         return false;
     if (cluster_key_parse(text, ret_key) == STATUS_OK)
