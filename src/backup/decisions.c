@@ -106,7 +106,8 @@ enum status backup_decisions_read(struct backup_archive *archive,
                                   const struct backup_target *target,
                                   struct backup_decisions **decisions) {
     struct backup_replay r = {.archive = archive, .target = *target};
-    struct backup_target newest = {.directory = target->directory};
+    struct backup_target newest = {.directory = target->directory,
+                                   .is_replacing = target->is_replacing};
     bool is_newest = target->revision == 0 && target->at_ms == 0;
     enum status status = backup__choose_cluster(&r);
     for (struct backup_span span = {0}; status == STATUS_OK && backup_next_span(archive, &span);) {

@@ -35,8 +35,9 @@ enum status backup__start_from(struct backup_replay *r, struct backup_object *ba
         return FAILURE(&r->archive->failure, STATUS_IO, "%s: %s",
                        directory ? store_directory_path(directory)
                                  : "the temporary directory (TMPDIR)",
-                       status == STATUS_BUSY ? "already holds data: choose a new directory"
-                                             : status_text(status));
+                       status == STATUS_BUSY
+                           ? "already holds data: choose a new directory, or add -replace"
+                           : status_text(status));
     if (r->omits_keys)
         store_restore_omit_keys(r->restore);
     status = backup__load_base(r->archive, base, r->restore);

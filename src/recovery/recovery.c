@@ -84,8 +84,9 @@ static enum status finish(struct recovery *r, enum status status,
     else if (!*r->failure->text)
         failure_print(r->failure, "%s: %s",
                       r->target_path ? r->target_path : "the temporary directory (TMPDIR)",
-                      status == STATUS_BUSY ? "already holds data: choose a new directory"
-                                            : status_text(status));
+                      status == STATUS_BUSY
+                          ? "already holds data: choose a new directory, or add -replace"
+                          : status_text(status));
     return status;
 }
 
@@ -134,7 +135,8 @@ static bool replaces_target(const struct recovery *r) {
 }
 
 static enum status begin(struct recovery *r, const struct recovery_target *target) {
-    if (target->is_starting ? recovery__has(r->target_path, "log") : replaces_target(r))
+    if (target->is_replacing ||
+        (target->is_starting ? recovery__has(r->target_path, "log") : replaces_target(r)))
         return store_restore_new_replacing(target->directory, target->name, &r->restore);
     return store_restore_new(target->directory, target->name, &r->restore);
 }
@@ -157,6 +159,12 @@ static enum status bump(struct recovery *r, int64_t amount) {
     return status;
 }
 
+enum status recovery_supersede_etcd(struct store_directory *directory, struct failure *failure) {
+    enum status status = recovery__supersede_etcd(store_as_owner_begin(directory), failure);
+    store_as_owner_end(directory);
+    return status;
+}
+
 enum status recovery_build(const struct recovery_sources *sources,
                            const struct recovery_target *target, struct recovery_result *ret_result,
                            struct failure *failure) {
@@ -173,10 +181,8 @@ enum status recovery_build(const struct recovery_sources *sources,
         status = read_sources(&r);
     if (status == STATUS_OK && target->bump != 0)
         status = bump(&r, target->bump);
-    if (status == STATUS_OK && !target->is_starting) {
-        status = recovery__supersede_etcd(store_as_owner_begin(target->directory), failure);
-        store_as_owner_end(target->directory);
-    }
+    if (status == STATUS_OK && !target->is_starting)
+        status = recovery_supersede_etcd(target->directory, failure);
     if (status == STATUS_OK)
         status = store_restore_install(r.restore, target->role);
     if (status == STATUS_OK)

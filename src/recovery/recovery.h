@@ -81,8 +81,13 @@ struct recovery_target {
     const char *name; /* NULL: the first start names the node */
     int64_t bump;     /* 0: none */
     enum store_restore_role role;
-    bool is_starting; /* a server rebuilds its own directory, and keeps the record itself */
+    bool is_starting;  /* a server rebuilds its own directory, and keeps the record itself */
+    bool is_replacing; /* the directory may hold any data, which is set aside */
 };
+
+/* Before a restore is installed: records that any data of etcd in the directory is older. */
+MUST_USE enum status recovery_supersede_etcd(struct store_directory *directory,
+                                             struct failure *failure);
 
 /* Make the target a node of a new cluster, completely or not at all. */
 MUST_USE enum status recovery_build(const struct recovery_sources *sources,

@@ -4,6 +4,7 @@
 #include "base/prefix.h"
 #include "phalanx/admin/sources.h"
 #include "phalanx/argument.h"
+#include "phalanx/host.h"
 #include "phalanx/import/export.h"
 #include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
@@ -128,6 +129,8 @@ static void print_restored(const struct job *job, const struct kv_meta *meta, in
     printf("%s: the first node of a new cluster\n", flags->data_dir);
     printf("  restored  revision %" PRId64 " of %s, %" PRIu64 " keys, state hash %016" PRIx64 "\n",
            meta->revision, time, meta->key_count, meta->hash);
+    if (*store_restore_aside(job->restore))
+        printf("  old data  %s/%s\n", flags->data_dir, store_restore_aside(job->restore));
     if (bump > 0)
         printf("  revision  bumped to %" PRId64 " and compacted: watchers will list again\n",
                meta->revision + bump);
@@ -181,6 +184,9 @@ static enum cli_exit restore(struct job *job) {
     if (status != STATUS_OK)
         return fail(job, path,
                     status == STATUS_BUSY ? "it is in use by a running server" : strerror(errno));
+    status = store_restore_resume(job->target.directory);
+    if (status != STATUS_OK)
+        return fail(job, path, status_text(status));
     status = backup_decisions_read(job->archive, &job->target, &job->decisions);
     if (!finish_reading(job, status) || !replay(job))
         return CLI_EXIT_ERROR;
@@ -192,6 +198,8 @@ static enum cli_exit restore(struct job *job) {
     }
     if (status == STATUS_OK) /* after the bump, which fixes the family of the state */
         status = backup_decisions_apply(job->archive, job->decisions, job->restore);
+    if (status == STATUS_OK && job->flags->replaces)
+        status = recovery_supersede_etcd(job->target.directory, &job->reporter.failure);
     if (status == STATUS_OK)
         status = store_restore_install(job->restore, STORE_RESTORE_RELATED);
     if (status != STATUS_OK)
@@ -284,11 +292,13 @@ static enum cli_exit run(const struct cli_invocation *invocation,
                       .target = {.cluster_id = flags->cluster_id,
                                  .revision = flags->revision,
                                  .at_ms = flags->at_ms,
+                                 .is_replacing = flags->replaces,
                                  .name = flags->node_id}};
     if ((flags->revision > 0) + (flags->at_ms > 0) + (flags->before_at_ms > 0) > 1)
         return refuse(invocation, "give either -revision, -time or -before");
     if (flags->before_at_ms > 0) /* 0 would mean the newest point */
         job.target.at_ms = flags->before_at_ms > 1 ? flags->before_at_ms - 1 : 1;
+    cli_host_use_backup(url);
     cli_sources_init(&job.reporter, invocation);
     if (!cli_sources_open_backup(&job.reporter, flags, url))
         return refuse(invocation, job.reporter.failure.text);

@@ -2,6 +2,7 @@
 #include "backup/archive.h"
 #include "phalanx/admin/snapshot.h"
 #include "phalanx/admin/sources.h"
+#include "phalanx/host.h"
 #include "phalanx/output/output.h"
 #include "store/protections.h"
 
@@ -129,6 +130,7 @@ static enum cli_exit build(const struct cli_invocation *invocation, struct cli_s
         return CLI_USAGE("%s: -node-id: at most %zu bytes", invocation->command->name,
                          NAME_BYTES_MAX - 1);
     target->name = flags->node_id;
+    target->is_replacing = flags->replaces;
     enum status status = store_restore_open(flags->data_dir, &target->directory);
     for (size_t i = 0; i < s->sources.count && status == STATUS_OK; i++)
         if (!store_protections_inherit(target->directory, s->sources.paths[i]))
@@ -168,7 +170,10 @@ enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
     cli_sources_init(&s, invocation);
     s.sources.accepts_minority = true;
     const char *url = getenv("BACKUP_URL");
-    if (url && *url && !cli_sources_open_backup(&s, flags, url))
+    if (!url)
+        url = flags->data_dir ? cli_host_backup_of(flags->data_dir) : "";
+    cli_host_use_backup(url);
+    if (*url && !cli_sources_open_backup(&s, flags, url))
         return CLI_USAGE("recover: BACKUP_URL: %s", s.failure.text);
     enum cli_exit end = build(invocation, &s, &target);
     if (end == CLI_EXIT_OK && !s.sources.backup && !s.result.is_complete && !flags->is_json)
