@@ -280,7 +280,8 @@ static void log_reason(const struct server *s, const struct lifecycle_status *li
         break;
     case LIFECYCLE_REASON_REMOVED:
         log_info("this node was removed from its cluster, and stops",
-                 log_u64("index", life->outside_index));
+                 log_u64("index", life->outside_index),
+                 log_text("if_nobody_removed_it", LIFECYCLE_REPLACED_ADVICE));
         break;
     default: break;
     }

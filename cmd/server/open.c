@@ -57,6 +57,8 @@ void server__open_log(struct server *s, const struct lifecycle_action *action) {
     const struct store_log_options options = {
         .name = s->settings->has_node_id ? s->settings->node_id : NULL,
         .default_name = name,
+        .promise_note =
+            action->open.renames_blank ? lifecycle_note_key(LIFECYCLE_NOTE_BOOTSTRAP) : NULL,
         .adopts_name = action->open.adopts_name,
         .is_sole_voter = action->open.creates_cluster,
         .reserve_bytes = (size_t)s->settings->log_reserve_bytes,
@@ -255,7 +257,8 @@ enum status server__open_stores(struct server *s) {
         log_warn("this node was removed from its cluster, and waits",
                  log_u64("index", life->outside_index),
                  log_text("to_bring_it_back", "phalanx member add"),
-                 log_text("to_join_as_new", "start once with --rejoin"));
+                 log_text("to_join_as_new", "start once with --rejoin"),
+                 log_text("if_nobody_removed_it", LIFECYCLE_REPLACED_ADVICE));
     return take_notes(s);
 }
 

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 /* How long a bootstrap message and its response take, with a synced write at the other node. */
 #define RETRY_MS 200
@@ -16,6 +17,11 @@ _Static_assert(LIFECYCLE_TEXT_BYTES_MAX == sizeof((struct node_status *)0)->wait
 _Static_assert(LIFECYCLE_DIGEST_BYTES == sizeof((struct peers_profile *)0)->restored_digest,
                "one digest");
 _Static_assert(LIFECYCLE_STANDING_BYTES <= sizeof((struct peers_profile *)0)->standing, "it fits");
+
+static bool is_same_device(const char *path, const char *other_path) {
+    struct stat one, other;
+    return stat(path, &one) == 0 && stat(other_path, &other) == 0 && one.st_dev == other.st_dev;
+}
 
 struct lifecycle_config server__lifecycle_config(const struct settings *settings) {
     struct lifecycle_config config = {
@@ -31,6 +37,8 @@ struct lifecycle_config server__lifecycle_config(const struct settings *settings
                  (settings->is_resetting_bootstrap ? NODE_FLAG_RESET_BOOTSTRAP : 0U),
         .has_backup = settings->backup_url[0] != '\0',
         .has_set_label = settings->has_cluster,
+        .is_on_system_disk =
+            is_same_device(settings->data_dir, "/") || is_same_device(settings->data_dir, "/var"),
         .retry_ms = RETRY_MS,
         .heartbeat_ms = settings->backup_heartbeat_ms,
     };
@@ -48,8 +56,27 @@ static void add_stranger(const struct server *s, char text[static LIFECYCLE_TEXT
     size_t len = strlen(text);
     if (peers_stranger(s->peers, stranger) || discovery_stranger(s->discovery, stranger))
         (void)snprintf(text + len, LIFECYCLE_TEXT_BYTES_MAX - len,
-                       "; %s, this one has CLUSTER=%s: only nodes with the same label connect",
-                       stranger, peers_label(s->peers));
+                       "; %s, this one has CLUSTER=%s: only nodes with the same label connect%s",
+                       stranger, peers_label(s->peers),
+                       s->settings->has_cluster ? ""
+                                                : ". CLUSTER is not set here, so compare PEERS, "
+                                                  "SEEDS and DISCOVERY_DNS, which it follows");
+}
+
+/* Nodes with one name count as one, so the cluster would wait for another node forever. */
+static void add_duplicate(const struct server *s, char text[static LIFECYCLE_TEXT_BYTES_MAX]) {
+    raft_id ids[BOOTSTRAP_NODES_MAX];
+    size_t count = peers_connected(s->peers, ids, BOOTSTRAP_NODES_MAX);
+    size_t len = strlen(text);
+    for (size_t i = 0; i < count; i++) {
+        const char *name = peers_name(s->peers, ids[i]);
+        bool is_duplicate = strcmp(name, s->summary.identity.name) == 0;
+        for (size_t k = 0; k < i; k++)
+            is_duplicate |= strcmp(name, peers_name(s->peers, ids[k])) == 0;
+        if (is_duplicate)
+            (void)snprintf(text + len, LIFECYCLE_TEXT_BYTES_MAX - len,
+                           "; two nodes are named %.64s: give each its own NODE_ID", name);
+    }
 }
 
 static void publish_waiting(struct server *s) {
@@ -58,8 +85,10 @@ static void publish_waiting(struct server *s) {
     if (phase == LIFECYCLE_STOPPING)
         return;
     lifecycle_waiting(s->lifecycle, text);
-    if (lifecycle_is_new(s->lifecycle))
+    if (lifecycle_is_new(s->lifecycle)) {
+        add_duplicate(s, text);
         add_stranger(s, text);
+    }
     if (strcmp(text, s->waiting) == 0)
         return;
     if (lifecycle_status(s->lifecycle)->is_refusing)

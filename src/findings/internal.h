@@ -99,6 +99,8 @@ void findings__archive_shared(struct findings_look *look);
 void findings__restored(struct findings_look *look);
 void findings__restore_at_risk(struct findings_look *look);
 void findings__voters_missing(struct findings_look *look);
+void findings__started_alone(struct findings_look *look);
+void findings__volume_missing(struct findings_look *look);
 void findings__backup(struct findings_look *look);
 void findings__slow_disk(struct findings_look *look);
 void findings__certificates_end(struct findings_look *look);

@@ -15,7 +15,13 @@ void findings__sealed(struct findings_look *look) {
 
 void findings__replaced(struct findings_look *look) {
     const struct node_lineage *lineage = &look->view->status->lineage;
-    if (lineage->replaced_id != 0)
+    if (lineage->has_other_label)
+        findings__find(look, NULL, 0,
+                       "this cluster started empty: the backup {holds|held} the stopped cluster "
+                       "%016" PRIx64 ", up to revision %" PRId64 ", but under another label "
+                       "(CLUSTER; with Helm, the release's name and namespace)",
+                       lineage->replaced_id, lineage->replaced_revision);
+    else if (lineage->replaced_id != 0)
         findings__find(look, NULL, 0,
                        "this cluster started empty, but the backup {holds|held} cluster %016" PRIx64
                        ", up to revision %" PRId64

@@ -23,7 +23,9 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxDamage",             CRITICAL, ITSELF, CAUSE,    0,   0, "timeline", "",                    findings__damage,
         "let the node repair itself, and replace the disk if the corruption recurs"},
     {"PhalanxStartedEmpty",       CRITICAL, ITSELF, CAUSE,    0,   0, "backup",   "",                    findings__replaced,
-        "stop the clients, and restore the older cluster from the backup"},
+        "stop all servers (with Helm, set maintenance=true), run `phalanx backup restore URL -cluster ID "
+        "-data-dir DIR -replace` on each, and start them. If that cluster's data is not wanted here, "
+        "move its folder out of the backup, or set another BACKUP_URL"},
     {"PhalanxArchiveShared",      CRITICAL, ITSELF, CAUSE,    0,   0, "backup",   "",                    findings__archive_shared,
         "stop one of the two clusters, or give it another BACKUP_URL"},
     {"PhalanxNoFailureLeft",      CRITICAL, LEADER, EFFECT,  10,   0, "topology", "",                    findings__no_failure_left,
@@ -33,7 +35,7 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxOneWay",             WARNING,  ITSELF, CAUSE,   20,  60, "matrix",   "rtt_ms",              findings__one_way,
         "check the routes and firewalls of both nodes"},
     {"PhalanxVoterAway",          WARNING,  LEADER, EFFECT,  10,   0, "peers",    "age_ms",              findings__voter_away,
-        "start it, check its network, or run `phalanx member replace`"},
+        "start it, check its network, or replace it as `phalanx doctor` describes"},
     {"PhalanxNotReady",           WARNING,  ITSELF, EFFECT,  30,   0, "peers",    "ready",               findings__not_ready,
         "read its /ready page, which says what it waits for"},
     {"PhalanxBackup",             WARNING,  ITSELF, CAUSE,    0,   0, "backup",   "",                    findings__backup,
@@ -45,6 +47,14 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxVotersMissing",      WARNING,  LEADER, CAUSE,   10,   0, "topology", "",                    findings__voters_missing,
         "start the other nodes; if they run, use `phalanx member add` and `promote`. To remove "
         "a member of etcd that will never join, see the leader's log"},
+    {"PhalanxStartedAlone",       WARNING,  ITSELF, CAUSE,    0,   0, "topology", "",                    findings__started_alone,
+        "keep the node that has your keys running. Stop all others, and then start each of them once "
+        "with --rejoin, which sets its data aside. With PEERS, also run `phalanx member add NAME` and "
+        "`phalanx member promote NAME` for each. If fewer voters are intended, correct PEERS or "
+        "BOOTSTRAP_EXPECT"},
+    {"PhalanxVolumeMissing",      WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__volume_missing,
+        "on one member at a time: stop it, mount its volume, and start it once with --rejoin. If its "
+        "data belongs on the system disk, restart it, or wait a day for this to end"},
     {"PhalanxSlowDisk",           WARNING,  ITSELF, CAUSE,   60,  60, "peers",    "sync_p99_ms",         findings__slow_disk,
         "look for a busy or failing disk"},
     {"PhalanxQuota",              WARNING,  ITSELF, CAUSE,    0,   0, "data",     NODE_QUOTA_FIGURE,     findings__quota,

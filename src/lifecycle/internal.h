@@ -79,15 +79,16 @@ struct lifecycle {
 
     /* What the start has found. */
     struct node_record record;
-    unsigned flags;      /* the one-time flags that act in this start */
-    unsigned aside;      /* the folder aside-N with the data that it has set aside; 0: none */
-    uint64_t names_hash; /* for the record */
-    bool has_etcd_data;  /* in member/ */
-    bool lacks_member;   /* member/ was deleted since the last start */
-    bool is_committed;   /* this start has kept etcd out */
-    bool has_given_up;   /* the log was given up during this start */
-    bool has_replayed;   /* the state was replaced by an empty one in this start */
-    bool needs_state;    /* the state is corrupt, and the log cannot rebuild it */
+    unsigned flags;        /* the one-time flags that act in this start */
+    unsigned aside;        /* the folder aside-N with the data that it has set aside; 0: none */
+    uint64_t names_hash;   /* for the record */
+    bool has_etcd_data;    /* in member/ */
+    bool lacks_member;     /* member/ was deleted since the last start */
+    bool is_committed;     /* this start has kept etcd out */
+    bool has_had_namesake; /* since this start, it was a member beside another of its name */
+    bool has_given_up;     /* the log was given up during this start */
+    bool has_replayed;     /* the state was replaced by an empty one in this start */
+    bool needs_state;      /* the state is corrupt, and the log cannot rebuild it */
     raft_id self;
     char name[NAME_BYTES_MAX];
     uint64_t seed;
@@ -269,5 +270,9 @@ void lifecycle__retry_notes(struct lifecycle *l);
 const struct lifecycle_known *lifecycle__peer(const struct lifecycle *l, raft_id id);
 enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_peer *peer);
 enum status lifecycle__disconnected(struct lifecycle *l, raft_id id);
+
+/* ---- mistakes.c ---- */
+
+void lifecycle__notice_mistakes(struct lifecycle *l);
 
 #endif

@@ -147,6 +147,7 @@ enum status lifecycle_step(struct lifecycle *l, const struct lifecycle_event *ev
     enum status status = dispatch(l, event);
     lifecycle__tend_seal(l);
     lifecycle__tend_standing(l);
+    lifecycle__notice_mistakes(l);
     lifecycle__tend_archive(l);
     lifecycle__plan(l);
     lifecycle__accept_invitation(l);

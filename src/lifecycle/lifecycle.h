@@ -62,6 +62,12 @@
 
 #define LIFECYCLE_NOTE_BYTES_MAX BOOTSTRAP_RECORD_BYTES_MAX
 
+/* For the log of a removed node. */
+#define LIFECYCLE_REPLACED_ADVICE \
+    "it may have run without its volume, and its newer data is under the mount. If the others " \
+    "have a quorum, start it once with --rejoin. If not, stop all members, unmount their " \
+    "volumes, and start them"
+
 enum lifecycle_phase {
     LIFECYCLE_OPENING,    /* checks the data directory */
     LIFECYCLE_BLANK,      /* has no data and no cluster */
@@ -119,6 +125,7 @@ enum lifecycle_note {
     LIFECYCLE_NOTE_SEALED,  /* "1": its cluster is sealed */
     LIFECYCLE_NOTE_SERVED,  /* the period in which it served without the archive */
     LIFECYCLE_NOTE_STANDBY, /* "1": while blank, it has seen the archived cluster run elsewhere */
+    LIFECYCLE_NOTE_ALONE, /* "1": it created a cluster of one, which has yet to grow as expected */
     LIFECYCLE_NOTE_COUNT,
 };
 
@@ -138,6 +145,7 @@ struct lifecycle_config {
     bool has_backup;            /* BACKUP_URL */
     bool restores_backup;       /* BACKUP_URL and BACKUP_RESTORE=auto */
     bool has_set_label;         /* CLUSTER */
+    bool is_on_system_disk;     /* the data directory has no volume of its own */
     uint64_t retry_ms;          /* as for bootstrap */
     uint64_t heartbeat_ms;      /* BACKUP_HEARTBEAT_MS */
 };
@@ -333,10 +341,11 @@ struct lifecycle_action {
         struct {
             bool creates_cluster; /* a new log gets a cluster of one */
             bool adopts_name;
-        } open;                           /* OPEN_LOG */
-        bool is_forced;                   /* CONVERT */
-        bool is_converted;                /* FORCE */
-        bool removes_older;               /* GIVE_UP */
+            bool renames_blank; /* a blank log that has promised nothing takes the current name */
+        } open;                 /* OPEN_LOG */
+        bool is_forced;         /* CONVERT */
+        bool is_converted;      /* FORCE */
+        bool removes_older;     /* GIVE_UP */
         struct lifecycle_profile profile; /* ADVERTISE */
         struct {
             enum lifecycle_note note;

@@ -17,12 +17,57 @@ void lifecycle__note_empty(struct lifecycle *l) {
         lifecycle__write_note(l, LIFECYCLE_NOTE_EMPTY, bytes_of_text("1"));
 }
 
-static void report_replaced(struct lifecycle *l, const struct node_archived *older) {
+/* Returns since when no cluster with this label has written. 0: one has, or the table is full. */
+static uint64_t silent_since(struct lifecycle *l, const struct lifecycle_survey *survey,
+                             uint64_t label) {
+    uint64_t pulse = 0;
+    for (size_t i = 0; i < survey->count; i++)
+        if (survey->clusters[i].facts.label == label)
+            pulse += lifecycle__pulse(&survey->clusters[i]);
+    for (size_t i = 0; i < LIFECYCLE_NEIGHBORS_MAX; i++) {
+        struct lifecycle_foreigner *known = &l->backup->check.foreigners[i];
+        if (known->seen_at_ms == 0)
+            *known = (struct lifecycle_foreigner){label, pulse, l->now_ms};
+        if (known->label == label)
+            return known->pulse == pulse ? known->seen_at_ms : 0;
+    }
+    return 0;
+}
+
+/* A cluster of another label that still writes only shares the archive. One that has stopped may be
+ * what the operator wanted to restore. Sets `*is_pending` if it is too early to tell. */
+static const struct node_archived *find_stopped_foreigner(struct lifecycle *l,
+                                                          const struct lifecycle_survey *survey,
+                                                          bool *is_pending) {
+    const struct node_archived *found = NULL;
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct node_archived *cluster = &survey->clusters[i];
+        if (!cluster->is_complete || cluster->activity.cluster_id == l->status.cluster_id ||
+            lifecycle__fit(l, survey, cluster) != LIFECYCLE_FIT_FOREIGN)
+            continue;
+        uint64_t since_ms = silent_since(l, survey, cluster->facts.label);
+        if (since_ms == 0)
+            continue;
+        if (!lifecycle__is_quiet(l, cluster, since_ms))
+            *is_pending = true;
+        else if (!found || cluster->activity.revision > found->activity.revision)
+            found = cluster;
+    }
+    return found;
+}
+
+static void report_replaced(struct lifecycle *l, const struct lifecycle_survey *survey,
+                            const struct node_archived *same_label) {
     if (lifecycle__note(l, LIFECYCLE_NOTE_EMPTY).len == 0)
         return;
+    const struct node_archived *older = same_label;
+    bool is_pending = false;
+    if (!older && l->config.restores_backup)
+        older = find_stopped_foreigner(l, survey, &is_pending);
     l->status.lineage.replaced_id = older ? older->activity.cluster_id : 0;
     l->status.lineage.replaced_revision = older ? older->activity.revision : 0;
-    if (!older)
+    l->status.lineage.has_other_label = older != same_label;
+    if (!older && !is_pending)
         lifecycle__write_note(l, LIFECYCLE_NOTE_EMPTY, (struct bytes){0});
 }
 
@@ -132,7 +177,7 @@ void lifecycle__observe(struct lifecycle *l, const struct lifecycle_survey *surv
     struct node_lineage *lineage = &l->status.lineage;
     const struct node_archived *own = lifecycle__archived(survey, l->status.cluster_id);
     const struct lifecycle_choice others = lifecycle__choose(l, survey, l->status.cluster_id);
-    report_replaced(l, others.first);
+    report_replaced(l, survey, others.first);
     record_predecessor(l, survey, others);
     bool is_hurried = follow_all(l, survey, own);
     bool is_settled = l->config.restores_backup && own && own->is_complete && !is_hurried;

@@ -8,6 +8,7 @@ const char *lifecycle_note_key(enum lifecycle_note note) {
         [LIFECYCLE_NOTE_EMPTY] = "began-empty",   [LIFECYCLE_NOTE_SOURCE] = "source",
         [LIFECYCLE_NOTE_SEALING] = "sealing",     [LIFECYCLE_NOTE_SEALED] = "sealed",
         [LIFECYCLE_NOTE_SERVED] = "served",       [LIFECYCLE_NOTE_STANDBY] = "standby",
+        [LIFECYCLE_NOTE_ALONE] = "began-alone",
     };
     return keys[note];
 }

@@ -28,8 +28,10 @@ void lifecycle__open_log(struct lifecycle *l) {
     bool creates_cluster =
         l->config.is_alone && lifecycle__may_create_cluster(l) && !l->config.restores_backup;
     bool adopts_name = l->config.is_etcd || (l->flags & NODE_FLAG_ADOPT);
-    lifecycle__do(l, (struct lifecycle_action){.kind = LIFECYCLE_ACTION_OPEN_LOG,
-                                               .open = {creates_cluster, adopts_name}});
+    bool renames_blank = !lifecycle__has_set_aside(l); /* its cluster knows it by its old name */
+    lifecycle__do(l,
+                  (struct lifecycle_action){.kind = LIFECYCLE_ACTION_OPEN_LOG,
+                                            .open = {creates_cluster, adopts_name, renames_blank}});
 }
 
 /* ---- Setting data aside ---------------------------------------------------------------------- */

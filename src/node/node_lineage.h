@@ -110,6 +110,10 @@ struct node_lineage {
     /* An older cluster in the archive, if this one started empty instead of restoring it. */
     uint64_t replaced_id;
     int64_t replaced_revision;
+    bool has_other_label; /* that is why BACKUP_RESTORE=auto did not restore the older cluster */
+    bool may_lack_volume; /* the node has replaced its former self, on the system disk */
+    size_t
+        voters_configured; /* expected count while a cluster that began alone has fewer, else 0 */
     struct node_restore restore;
     size_t voters_expected;        /* target count while a restored cluster lacks voters, else 0 */
     char outsider[NAME_BYTES_MAX]; /* a connected non-voter while voters are missing; empty: none */

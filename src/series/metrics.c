@@ -93,6 +93,10 @@ static const struct series_figure unrecorded[] = {
      "1 if an automatic restore has replaced this cluster."},
     {STATUS(lineage.voters_expected), "phalanx_restore_voters_expected",
      "Voters that a restored cluster is to have; 0 once it has them."},
+    {STATUS(lineage.voters_configured), "phalanx_started_alone_voters_expected",
+     "Voters in the settings of a node that created a cluster of one; 0 once it has them."},
+    {STATUS(lineage.may_lack_volume), "phalanx_volume_missing",
+     "1 after the node has replaced its former self from an empty directory on the system disk."},
 
     /* The store */
     {DIGEST(resources.disk_free_bytes), "phalanx_disk_free_bytes",

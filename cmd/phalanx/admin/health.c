@@ -15,6 +15,7 @@ struct examination {
     char problem[600];          /* empty if the server is healthy */
     struct node_finding backup; /* backup problem; the text is empty if none is known */
     struct node_finding tls;    /* TLS problem; the text is empty if none is known */
+    struct node_finding setup;  /* a mistake at a first start; likewise */
     struct node_archive archive;
 };
 
@@ -42,6 +43,8 @@ static void print(const struct cli_flags *flags, const struct examination *healt
             json_text(&json, "backup_error", health->backup.text);
         if (*health->tls.text)
             json_text(&json, "tls_error", health->tls.text);
+        if (*health->setup.text)
+            json_text(&json, "setup_error", health->setup.text);
         if (health->archive.verified_at_ms > 0)
             json_u64(&json, "backup_verified_at_ms", health->archive.verified_at_ms);
         cli_json_end(&json);
@@ -53,6 +56,8 @@ static void print(const struct cli_flags *flags, const struct examination *healt
         cli_error("health: warning: %s", health->backup.text);
     if (*health->tls.text)
         cli_error("health: warning: %s", health->tls.text);
+    if (*health->setup.text)
+        cli_error("health: warning: %s", health->setup.text);
     if (!is_healthy)
         cli_error("health: %s is unhealthy: %s", health->address, health->problem);
 }
@@ -106,6 +111,9 @@ static void ask_for_findings(void *context, struct rpc_client *client, uint64_t 
             strcmp(finding->name, "PhalanxCertificatesEnd") == 0 ||
             strcmp(finding->name, "PhalanxProtectionDropped") == 0)
             health->tls = *finding;
+        if (strcmp(finding->name, "PhalanxStartedAlone") == 0 ||
+            strcmp(finding->name, "PhalanxVolumeMissing") == 0)
+            health->setup = *finding;
     }
     free(report);
 }
@@ -116,7 +124,8 @@ static void examine_findings(struct cli_caller *caller, size_t index, bool is_st
     struct rpc_outcome outcome;
     cli_caller_ask(caller, index, ask_for_findings, health, &outcome);
     if (!is_strict || health->end != CLI_EXIT_OK ||
-        (outcome.code == RPC_OK && !*health->backup.text && !*health->tls.text))
+        (outcome.code == RPC_OK && !*health->backup.text && !*health->tls.text &&
+         !*health->setup.text))
         return;
     health->end = CLI_EXIT_ERROR;
     if (outcome.code == RPC_OK)
@@ -124,6 +133,7 @@ static void examine_findings(struct cli_caller *caller, size_t index, bool is_st
                  strcmp(health->backup.name, "PhalanxBackup") == 0
                      ? "the backup is failing or lagging"
                  : *health->backup.text ? "a restore needs attention"
+                 : *health->setup.text  ? "a node did not start as intended; run `phalanx doctor`"
                  : strcmp(health->tls.name, "PhalanxProtectionDropped") == 0
                      ? "a restart turned off a protection"
                      : "a certificate is invalid or expires within a day");

@@ -38,7 +38,7 @@ groups:
       - alert: PhalanxStartedEmpty
         expr: phalanx_backup_has_older_cluster == 1
         labels: {severity: critical}
-        annotations: {summary: "The cluster started empty, but the backup holds an older one with its label."}
+        annotations: {summary: "The cluster started empty, but the backup holds an older one."}
       - alert: PhalanxArchiveShared
         expr: phalanx_backup_shared == 1
         labels: {severity: critical}
@@ -87,6 +87,15 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "A restored cluster has fewer voters than expected."}
+      - alert: PhalanxStartedAlone
+        expr: phalanx_started_alone_voters_expected > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} created a cluster of its own, which has fewer voters than its settings expect."}
+      - alert: PhalanxVolumeMissing
+        expr: phalanx_volume_missing == 1
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} started with an empty data directory on the system disk. Its volume may not be mounted."}
       - alert: PhalanxSlowDisk
         expr: 1000 * rate(phalanx_log_sync_duration_seconds_sum[5m]) / rate(phalanx_log_sync_duration_seconds_count[5m]) > 100  # LIMIT_SYNC_MS
         for: 10m

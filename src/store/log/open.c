@@ -167,6 +167,25 @@ static enum status write_head(struct store_log *log) {
     return store__writer_end(&writer, store__log_head_put(&writer, &log->head));
 }
 
+/* A blank node has nothing to protect, so its name can be corrected. It also takes a new identity,
+ * because its directory may be a copy, as on a cloned machine. */
+static enum status rename_if_blank(struct store_log *log, const struct store_log_options *options) {
+    struct kv_identity *identity = &log->head.identity;
+    const char *chosen = options->name ? options->name : options->default_name;
+    uint8_t unused;
+    size_t len;
+    if (!options->promise_note || options->adopts_name || identity->cluster_id != 0 ||
+        log->head.cut.index != 0 || strcmp(chosen, identity->name) == 0 ||
+        store_log_note_read(log, bytes_of_text(options->promise_note), &unused, 0, &len) !=
+            STATUS_NOT_FOUND)
+        return STATUS_OK;
+    set_name(identity, chosen);
+    enum status status = node_key_make(&identity->secret, &identity->id);
+    if (status == STATUS_OK)
+        status = store__log_segments_renew(log, &log->head);
+    return status == STATUS_OK ? write_head(log) : status;
+}
+
 /* The cluster was bootstrapped, but a crash came before its first entry was written. */
 static enum status redo_bootstrap(struct store_log *log) {
     bool is_missing = log->head.bootstrap.count > 0 && log->head.cut.configuration.count == 0 &&
@@ -198,6 +217,8 @@ static enum status open_log(struct store_log *log, struct store_directory *direc
                             const struct store_log_options *options,
                             struct store_log_summary *ret_summary) {
     enum status status = load_head(log, directory, options, &ret_summary->is_new);
+    if (status == STATUS_OK && !ret_summary->is_new)
+        status = rename_if_blank(log, options);
     if (status == STATUS_OK)
         status = settle_name(directory, options, &log->head.identity);
     ret_summary->identity = log->head.identity;
