@@ -138,7 +138,10 @@ static enum status replace_namesake(const struct replica *r, struct replica_chan
 static enum status promote(const struct replica *r, struct replica_change *change, raft_id id) {
     struct raft_member *member = find(change, id);
     if (!member)
-        return not_a_member(change, id);
+        return explain(change, STATUS_NOT_FOUND,
+                       "%016" PRIx64
+                       " is not a member: add the new node with `phalanx member add` first",
+                       id);
     if (member->rights == RAFT_VOTER_NEW)
         return explain(change, STATUS_EXISTS, "it is already a voter");
     enum status status = check_caught_up(r, change, id);

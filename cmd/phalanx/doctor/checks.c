@@ -2,6 +2,7 @@
 #include "findings/findings.h"
 #include "health/health.h"
 #include "phalanx/doctor/doctor.h"
+#include "phalanx/host.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -39,26 +40,49 @@ static const struct node_member *view_of(const struct doctor_member *m,
     return NULL;
 }
 
-static void check_response(struct doctor *d, const struct doctor_member *m) {
-    bool is_heard = false;
+/* Whether it has responded, or another member is connected to it. */
+static bool is_running(const struct doctor *d, const struct doctor_member *m) {
     for (size_t i = 0; i < d->member_count; i++) {
         const struct node_member *view = view_of(&d->members[i], m);
-        is_heard |= view && view->is_connected;
+        if (view && view->is_connected)
+            return true;
     }
+    return m->report != NULL;
+}
+
+/* The usual hint would advise root to leave out a key that only the settings file has. */
+static const char *hint_of(const struct doctor_member *m) {
+    if (cli_host_is_local(m->address) && strstr(m->failure.detail, "wrong version number"))
+        return " (the service runs without the cluster key)";
+    return cli_caller_hint(&m->failure);
+}
+
+static void check_response(struct doctor *d, const struct doctor_member *m) {
+    bool is_heard = is_running(d, m);
     bool is_refused = !doctor_is_silent(m);
     struct doctor_problem *p = doctor_add(d, is_heard ? DOCTOR_WARNING : DOCTOR_CRITICAL,
                                           "unreachable", doctor_name_of(m));
     failure_print(&p->text, "%s %s%s%s: %s%s", doctor_name_of(m),
                   is_refused ? "refuses the request" : "is unreachable",
                   *m->name && *m->address ? " at " : "", *m->name ? m->address : "",
-                  m->failure.detail, cli_caller_hint(&m->failure));
-    failure_print(&p->action, "%s",
-                  is_refused ? "check the credentials, and that this is Phalanx 2.1 or later"
-                  : is_heard ? "other members are still connected to it: check that it runs, and "
-                               "give -addr an address of it that works from this machine"
-                  : *m->name ? "start it, or check its network. If it is lost, run `phalanx member "
-                               "replace` or `phalanx member remove`"
-                             : "check the address, and that the server runs");
+                  m->failure.detail, hint_of(m));
+    if (is_refused)
+        failure_print(&p->action, "check the credentials, and that this is Phalanx 2.1 or later");
+    else if (is_heard)
+        failure_print(&p->action,
+                      "other members are still connected to it: check that it runs, and "
+                      "give -addr an address of it that works from this machine");
+    else if (*m->name)
+        failure_print(&p->action,
+                      "start it, or check its log and its network. If it is lost for good, run "
+                      "`phalanx member remove %s`, and start a new node with the same settings and "
+                      "an empty data directory",
+                      m->name);
+    else if (cli_host_is_local(m->address))
+        failure_print(&p->action, "read `journalctl -u phalanx`. If " CLI_HOST_SETTINGS
+                                  " has changed since the start, run `systemctl restart phalanx`");
+    else
+        failure_print(&p->action, "check the address, and that the server runs");
 }
 
 static void check_pages(struct doctor *d, const struct doctor_member *m) {
@@ -82,7 +106,10 @@ static void check_link(struct doctor *d, const struct doctor_member *a,
     struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "partition", a->name);
     failure_print(&p->text, "%s and %s both run, but are not connected%s%s", a->name, b->name,
                   *reason ? ": " : "", reason);
-    failure_print(&p->action, "check the network between them, and their certificates and keys");
+    failure_print(&p->action, "check the network and the firewalls between them%s",
+                  strstr(reason, "TLS") || strstr(reason, "certificate") || strstr(reason, "_KEY")
+                      ? ", and their certificates and keys"
+                      : "");
 }
 
 static void check_bbr(struct doctor *d, const struct doctor_member *m) {
@@ -125,7 +152,9 @@ static void check_quorum(struct doctor *d) {
                   is_lost ? "quorum" : "leader", best->report->voters_in_reach,
                   best->status.voter_count, best->report->quorum);
     failure_print(&p->action, "%s",
-                  is_lost ? "start or reconnect the other voters. If their data is lost, stop the "
+                  is_lost ? "start or reconnect the other voters; if they have exited, their logs "
+                            "say what to do. "
+                            "If their data is lost, stop the "
                             "remaining servers (with Helm, set maintenance=true), and run `phalanx "
                             "recover DIR -data-dir DIR` on the data directory of each"
                           : "wait for the election. If it does not end, check the timeouts");
@@ -187,10 +216,60 @@ static void check_alerts(struct doctor *d, const struct node_findings *findings)
     }
 }
 
+/* ---- Mistakes in the settings -------------------------------------------------------------- */
+
+/* Whether a node that runs, or is connected, has the name of `m` and another identity. */
+static bool has_namesake(const struct doctor *d, const struct doctor_member *m) {
+    for (const struct doctor_member *other = d->members; other < m; other++)
+        if (strcmp(other->name, m->name) == 0 && is_running(d, other) &&
+            (other->status.cluster_id == m->status.cluster_id || other->status.cluster_id == 0 ||
+             m->status.cluster_id == 0))
+            return true;
+    return false;
+}
+
+static void check_name(struct doctor *d, const struct doctor_member *m) {
+    if (!is_running(d, m) || !has_namesake(d, m) || has_problem(d, "name", m->name))
+        return;
+    struct doctor_problem *p = doctor_add(d, DOCTOR_CRITICAL, "name", m->name);
+    (void)snprintf(p->setting, sizeof p->setting, "NODE_ID");
+    failure_print(&p->text, "several running nodes have the NODE_ID %s", m->name);
+    failure_print(&p->action,
+                  "give each node its own NODE_ID, which defaults to the host name, and "
+                  "restart it. A node that has already joined also needs --adopt");
+}
+
+/* `systemctl enable --now` does not restart a service that was started before its file was edited. */
+static void check_restart(struct doctor *d, const struct doctor_member *m) {
+    static const char *const names[] = {"PEERS", "SEEDS", "DISCOVERY_DNS"};
+    if (!cli_host_is_local(m->address) || !m->pages[DOCTOR_SETTINGS])
+        return;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        char unset[32];
+        (void)snprintf(unset, sizeof unset, "\n%s=\n", names[i]);
+        if (!*cli_host_setting(names[i]) || !strstr(m->pages[DOCTOR_SETTINGS], unset))
+            continue;
+        struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "restart", m->name);
+        failure_print(&p->text, "%s runs without the %s in " CLI_HOST_SETTINGS, m->name, names[i]);
+        failure_print(&p->action, "run `systemctl restart phalanx`");
+    }
+}
+
+static bool has_cluster(const struct doctor *d) {
+    for (size_t i = 0; i < d->member_count; i++)
+        if (d->members[i].status.cluster_id != 0)
+            return true;
+    return false;
+}
+
 /* ---- All checks ---------------------------------------------------------------------------- */
 
 void doctor_check(struct doctor *d) {
     const struct doctor_member *end = d->members + d->member_count;
+    for (const struct doctor_member *m = d->members; m < end; m++)
+        check_name(d, m);
+    if (d->problem_count > 0 && !has_cluster(d))
+        return; /* all else follows from the duplicate name */
     check_quorum(d);
     doctor_check_rotation(d);
     doctor_compare(d);
@@ -202,6 +281,7 @@ void doctor_check(struct doctor *d) {
         if (m->failure.code != RPC_OK)
             check_pages(d, m);
         check_state(d, m);
+        check_restart(d, m);
         check_bbr(d, m);
         for (const struct doctor_member *other = m + 1; other < end; other++)
             if (other->report)
