@@ -7,6 +7,7 @@
 #include "rpc/rpc.h"
 #include "server/credentials.h"
 #include "server/settings/rules.h"
+#include "server/settings/service.h"
 #include "server/settings/tls.h"
 
 #include <errno.h>
@@ -122,7 +123,7 @@ static enum status check_directory(const struct settings *settings, char *ret_er
     bool is_directory = stat(path, &info) == 0 && S_ISDIR(info.st_mode);
     if (is_directory && is_usable(path, settings->data_dir))
         return STATUS_OK;
-    bool is_about_user = errno == EACCES && geteuid() != 0;
+    bool is_about_user = errno == EACCES && geteuid() != 0 && !settings__is_in_service();
     snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "DATA_DIR=\"%.400s\": %s%s", settings->data_dir,
              errno ? strerror(errno) : strerror(ENOTDIR),
              is_about_user ? " for the user who checks" : "");
@@ -135,5 +136,10 @@ enum status settings__check_files(const struct settings *settings,
     enum status status = check_tls(settings, ret_error);
     if (status == STATUS_OK)
         status = check_jwt(settings, ret_error);
-    return status == STATUS_OK ? check_directory(settings, ret_error) : status;
+    if (status == STATUS_OK)
+        status = check_directory(settings, ret_error);
+    if (status != STATUS_OK)
+        return status;
+    settings__check_service(settings, ret_error);
+    return ret_error[0] != '\0' && settings__is_in_service() ? STATUS_INVALID : STATUS_OK;
 }
