@@ -85,6 +85,20 @@ def scale(release):
     expect(not errors, errors)
 
 
+def scale_with_kubectl_and_to_zero(release):
+    node = release.node
+    with release.writing("3, 5 and 3 with kubectl scale") as errors:
+        for count in (5, 3):
+            node.kubectl(f"scale statefulset phalanx --replicas {count}")
+            release.expect_voters(count)
+    expect(not errors, errors)
+    release.upgrade("--set replicas=0")
+    eventually(lambda: not release.pods(), "that the pods end")
+    release.upgrade("--set replicas=3")
+    release.expect_voters(3)
+    expect(release.etcdctl("get hello --print-value-only") == "world\n")
+
+
 def reinstall(release):
     """With two members down, so that the others cannot be spared; and with fewer replicas than before."""
     node, key = release.node, key_of(release)
@@ -139,7 +153,7 @@ def replace_a_volume(release):
 
 def chart(story):
     release = Release(start_node(story), "phalanx")
-    for step in (install, keep_the_key, report_a_missing_member, upgrade_and_roll_back, scale, reinstall,
-                 shrink_to_one):
+    for step in (install, keep_the_key, report_a_missing_member, upgrade_and_roll_back, scale_with_kubectl_and_to_zero,
+                 scale, reinstall, shrink_to_one):
         step(release)
     replace_a_volume(install_a_second(release))

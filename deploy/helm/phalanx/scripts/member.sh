@@ -44,6 +44,7 @@ if grep -qs 'removed from cluster' /data/member_removal.log; then
         "while another one serves your data, delete the claim data-$POD_NAME, and then this pod."
 fi
 
+complete_initial_cluster
 [ -e $has_served ] || { join && finish_scale_down; } &
 etcd
 status=$?

@@ -22,6 +22,20 @@ wanted_replicas() {
     esac
 }
 
+# `kubectl scale` does not change the pods' settings, so the list may lack this pod and others. A blank
+# pod needs all of them, or it could create a second cluster with too few.
+complete_initial_cluster() {
+    local count=$((${POD_NAME##*-} + 1)) replicas ordinal name
+    if [ ! -e "$ETCD_DATA_DIR/log" ] && replicas=$(wanted_replicas) && [ "$replicas" -gt $count ]; then
+        count=$replicas
+    fi
+    for ((ordinal = 0; ordinal < count; ordinal++)); do
+        name=$STATEFUL_SET-$ordinal
+        [[ ,$ETCD_INITIAL_CLUSTER = *,$name=* ]] ||
+            ETCD_INITIAL_CLUSTER+=,$name=${ETCD_INITIAL_ADVERTISE_PEER_URLS%%:*}://$name.$HEADLESS:2380
+    done
+}
+
 # Returns 1 if there was a member to remove, so that the caller checks again, and 2 if the members are
 # unknown. The cluster refuses a removal that would cost its quorum.
 remove_members_from() { # ordinal

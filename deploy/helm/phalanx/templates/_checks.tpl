@@ -105,7 +105,7 @@ takeover, the Services would lose their pods.
 {{- if and (not $values.takeover.statefulSet) (ne (include "phalanx.quantity" $size) (include "phalanx.quantity" $values.storage.size)) -}}
 {{- fail (printf "Kubernetes cannot change the volumes of a StatefulSet. Set storage.size=%s, or see 'Enlarge the volumes' in docs/helm.md." $size) -}}
 {{- end -}}
-{{- if and (not .env.STATEFUL_SET) (le (mul 2 $values.replicas) (int .live.status.readyReplicas)) -}}
+{{- if and (not .env.STATEFUL_SET) $values.replicas (le (mul 2 $values.replicas) (int .live.status.readyReplicas)) -}}
 {{- fail (printf "Pods of chart 2.4 do not leave the cluster when they stop, so it would lose its quorum. Upgrade with replicas=%d, and scale down afterward." (int .live.spec.replicas)) -}}
 {{- end -}}
 {{- end }}

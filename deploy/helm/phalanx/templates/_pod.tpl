@@ -128,7 +128,8 @@ TLS_NAME: {{ include "phalanx.headlessHost" . }}
 {{- $client := include "phalanx.clientScheme" . -}}
 {{- $peer := include "phalanx.peerScheme" . -}}
 {{- $members := list -}}
-{{- range until (int .Values.replicas) -}}
+{{- /* After replicas=0, `kubectl scale` must not start pods that each create a cluster. */ -}}
+{{- range until (int .Values.replicas | default 3) -}}
 {{- $members = append $members (printf "%s-%d=%s://%s-%d.%s:2380" $name . $peer $name . $headless) -}}
 {{- end -}}
 {{- $hosts := list (printf "$(POD_NAME).%s" $headless) (include "phalanx.serviceHost" .) -}}

@@ -24,7 +24,7 @@
 {{- $hosts = concat $hosts (list . (printf "*.%s" .)) }}
 {{- end }}
 {{- /* OpenSSL does not match a wildcard that only one label follows. */}}
-{{- range until (int .Values.replicas) }}
+{{- range until (int .Values.replicas | default 3) }}
 {{- $hosts = concat $hosts (list (printf "%s-%d" $name .) (printf "%s-%d.%s" $name . $short)) }}
 {{- end }}
 {{- $hosts = uniq $hosts }}
