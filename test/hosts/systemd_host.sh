@@ -33,10 +33,12 @@ mount_kernel_files() {
 
 # Runs inside the new root.
 choose_units() {
-    rm -rf /lib/systemd/system/*.wants /lib/systemd/system-generators /var/lib/man-db/auto-update
+    rm -rf /lib/systemd/system/*.wants /var/lib/man-db/auto-update
+    find /lib/systemd/system-generators -mindepth 1 ! -name systemd-fstab-generator -delete
     rm -rf /etc/{fstab,hosts,hostname,resolv.conf,machine-id,phalanx}
     rm -rf /etc/dpkg/dpkg.cfg.d # it may answer questions that would stop an upgrade elsewhere
     touch /etc/machine-id
+    hostname "${folder##*/}"
     echo "127.0.0.1 localhost $(hostname)" >/etc/hosts
     printf '[Unit]\nWants=systemd-journald.service dbus.service\n' >/etc/systemd/system/test.target
 }

@@ -1,45 +1,26 @@
-"""Three hosts follow docs/systemd.md as printed, each block in a new shell. The bucket is a mock.
+"""Three hosts follow docs/systemd.md as printed, each block in a new shell. The bucket is a mock."""
 
-PHALANX_PREVIOUS is the previous server in its source tree; see test/upgrade/run.sh. PHALANX_PACKAGE and
-PHALANX_PREVIOUS_PACKAGE name finished packages instead."""
-
-import os
-import pathlib
 import re
-import shutil
 
-import manual
-from engine import run
 from support import expect, main, test
-from support.s3 import Bucket
-from support.story import SERVER, wait_until
-from systemd_host import start_hosts
+from support.story import wait_until
+from systemd_page import (
+    INSTALL,
+    RECOVER,
+    SETTINGS,
+    expect_three_voters,
+    installed_hosts,
+    on_all,
+    printed,
+    start,
+    start_bucket,
+    write_settings,
+)
 
-SETTINGS = "/etc/phalanx/phalanx.env"
-AS_ADMIN = f"set -a; . {SETTINGS}; set +a; "
-INSTALL = "Install a cluster"
+# The CLI of 2.6 does not read the settings file.
+AS_ADMIN = f"if phalanx version | grep -q ' 2\\.6\\.'; then set -a; . {SETTINGS}; set +a; fi; "
 APPLICATION = "Give an application access"
-RECOVER = "Recover from quorum loss"
-
-
-def printed(heading, index=0):
-    return manual.blocks(heading, "systemd")[index]
-
-
-def make_package(folder, finished, server):
-    folder.mkdir(parents=True)
-    if finished:
-        shutil.copy(finished, folder)
-        return
-    build = pathlib.Path(server).parents[1]
-    run("cmake", "--build", build, "--target", "manual")
-    run(build.parent / "scripts/package.sh",
-        env={**os.environ, "PACKAGE_DIR": str(folder), "DPKG_DEB_COMPRESSOR_TYPE": "none"})
-
-
-def on_all(hosts, script):
-    for host in hosts:
-        host.run(script)
+BUCKET_URL = "s3://bucket/phalanx"
 
 
 def expect_serving(hosts, color, then):
@@ -59,31 +40,17 @@ def expect_one_owner(host):
     expect(len(owners) == 1 and owners != {"0"}, owners)
 
 
-def install(hosts, folder, bucket=None):
-    on_all(hosts, f"cd {folder}; " + printed(INSTALL))
-    values = dict(line.split("=") for line in hosts[0].run(printed(INSTALL, 1)).split())
-    example = manual.blocks(INSTALL, "systemd", "ini")[0]
-    if bucket:
-        example += "AWS_ENDPOINT_URL_S3=...\n"
-        values |= bucket.settings
-    else:
-        example = re.sub(r"(BACKUP_URL|AWS_).*\n", "", example)
-    example = re.sub(r"(\w+)=\.\.\.", lambda line: f"{line[1]}={values[line[1]]}", example)
-    for host in hosts:
-        host.run(f"cat >{SETTINGS}", example.replace("node-1", host.name, 1).replace("10.0.0.1", host.address, 1))
-        host.run(printed(INSTALL, 2))
-        expect(host.run(f"stat -c %a {SETTINGS}") == "600\n")
-    security = re.search(r"security .*", hosts[0].run(printed(INSTALL, 3)))[0]
+def install(hosts, bucket=None):
+    write_settings(hosts, bucket)
+    start(hosts)
+    expect("no problems found" in hosts[0].run(AS_ADMIN + printed(INSTALL, 3)))
+    security = re.search(r"security .*", hosts[0].run(AS_ADMIN + "phalanx status"))[0]
     expect("authentication" in security and "off" not in security, security)
-    hosts[0].run(printed(APPLICATION) + "useradd shop; " + printed(APPLICATION, 1))
+    hosts[0].run(AS_ADMIN + printed(APPLICATION) + "useradd shop; " + printed(APPLICATION, 1))
 
 
-def start_bucket(story, host):
-    return host.in_network(lambda: Bucket(story, page_size=1000, host=host.address))
-
-
-def check_backup(hosts):
-    expect("all valid" in hosts[1].run(printed("Check the backup")))
+def check_backup(hosts, url=BUCKET_URL):
+    expect("all valid" in hosts[1].run(AS_ADMIN + printed("Check the backup").replace(BUCKET_URL, url)))
 
 
 def change_version(hosts, folder, command):
@@ -91,7 +58,7 @@ def change_version(hosts, folder, command):
     expect(version not in hosts[0].run(AS_ADMIN + "phalanx members"))
     for host in hosts:
         settings = host.run(f"cat {SETTINGS}")
-        host.run(f"cd {folder}; {command}")
+        host.run(f"cd {folder}; {AS_ADMIN}{command}")
         expect(host.run(f"cat {SETTINGS}") == settings)
     wait_until(lambda: hosts[0].run(AS_ADMIN + "phalanx members").count(version) >= 3, 30, f"{version} on all members")
 
@@ -108,11 +75,11 @@ def roll_back(hosts, before=""):
 
 
 def roll_back_stopped_nodes(hosts):
-    roll_back(hosts, before=AS_ADMIN + 'phalanx ok-to-stop "$NODE_ID" -wait 2m; systemctl stop phalanx; ')
+    roll_back(hosts, before="phalanx ok-to-stop -wait 2m; systemctl stop phalanx; ")
 
 
 def recover(hosts):
-    on_all(hosts[1:], printed("Restore"))
+    on_all(hosts[1:], printed("Start over"))
     hosts[0].run(printed(RECOVER))
     expect_one_owner(hosts[0])
     on_all(hosts, printed(RECOVER, 1))
@@ -122,22 +89,34 @@ def recover(hosts):
 def restore_snapshot(hosts):
     hosts[0].run(AS_ADMIN + "umask 077; phalanx snapshot save backup.snap; phalanx put color lost")
     on_all(hosts, printed("Restore"))
-    on_all(hosts, printed("Restore", 1))
+    on_all(hosts, printed("Restore", 2))
     expect_one_owner(hosts[0])
     on_all(hosts, printed(RECOVER, 1))
     expect_serving(hosts, "red", then="white")
 
 
 def rejoin(hosts):
-    hosts[2].run(printed("One-time flags"))
-    expect("aside-1" in hosts[2].run("ls /var/lib/phalanx/"))
+    for _ in range(2):
+        before = hosts[2].run("ls /var/lib/phalanx/").count("aside-")
+        hosts[2].run(printed("One-time flags"))
+        expect(hosts[2].run("ls /var/lib/phalanx/").count("aside-") == before + 1)
     expect_serving(hosts, "white", then="black")
 
 
-def restore_backup(hosts):
-    check_backup(hosts)
+def fail_to_restore(hosts, bucket):
+    bucket.refusal = lambda _: (403, "AccessDenied")
+    hosts[0].run("phalanx put unsaved yes")
     on_all(hosts, printed("Restore"))
-    hosts[0].run(printed("Restore", 2))
+    on_all(hosts, "! " + printed("Restore", 1))
+    bucket.refusal = lambda _: None
+    on_all(hosts, printed(RECOVER, 1))
+    expect(hosts[0].run("phalanx get unsaved -timeout 60s") == "yes")
+
+
+def restore_backup(hosts, url=BUCKET_URL):
+    check_backup(hosts, url)
+    on_all(hosts, printed("Restore"))
+    on_all(hosts, printed("Restore", 1).replace(BUCKET_URL, url))
     expect_one_owner(hosts[0])
     on_all(hosts, printed(RECOVER, 1))
     expect_serving(hosts, "blue", then="green")
@@ -150,11 +129,32 @@ def renew_certificate(hosts):
     expect(hosts[0].run(read_key) != old)
 
 
-def hosts_with_packages(story):
-    shared, given = story.directory / "shared", os.environ.get
-    make_package(shared / "previous", given("PHALANX_PREVIOUS_PACKAGE"), given("PHALANX_PREVIOUS"))
-    make_package(shared / "current", given("PHALANX_PACKAGE"), SERVER)
-    return start_hosts(story, 3, shared)
+def move_keys_to_files(hosts):
+    on_all(hosts, printed("Keep the keys in files") * 2 + printed("Change a setting"))
+    expect(not re.search("(?m)^(CLUSTER|BACKUP)_KEY=", hosts[0].run(f"cat {SETTINGS}")))
+
+
+def open_dashboard(hosts):
+    page = hosts[0].run(f"coproc {printed('Open the dashboard')}"
+                        'read -r url <&"${COPROC[0]}"; curl -fsS --compressed "$url"; kill $!')
+    expect("<html" in page, page)
+
+
+def keep_the_keys_from_others(hosts):
+    host = hosts[0]
+    expect("KEY=" not in host.run("phalanx lock job -- env").replace("LOCK_KEY=", ""))
+    host.run("phalanx get color -addr 10.0.0.2:9000")
+    host.run("! phalanx get color -context none -timeout 1s")
+    host.run("! runuser -u shop -- phalanx get color -timeout 1s")
+    host.run("DATA_DIR=other GRPC_ADDR=127.0.0.1:9001 DEBUG_ADDR=off phalanx-server 2>/dev/null & "
+             "phalanx put in plaintext -addr 127.0.0.1:9001 -timeout 30s; kill $!")
+
+
+def start_over(hosts):
+    on_all(hosts, printed("Start over") + f"sed -i '/^BACKUP_URL=/s|$|/new|' {SETTINGS}")
+    start(hosts)
+    expect_three_voters(hosts)
+    hosts[0].run("! phalanx get color")
 
 
 def follow(story, hosts, *steps):
@@ -164,24 +164,33 @@ def follow(story, hosts, *steps):
 
 
 @test
+def the_installation_takes_at_most_ten_lines(_story):
+    expect(sum(printed(INSTALL, index).count("\n") * hosts for index, hosts in enumerate((3, 1, 3, 1))) <= 10)
+
+
+@test
 def a_new_cluster_is_secure_and_restores_from_its_bucket(story):
-    hosts = hosts_with_packages(story)
-    install(hosts, "current", start_bucket(story, hosts[0]))
-    follow(story, hosts, renew_certificate, restore_backup, roll_back_stopped_nodes)
+    hosts = installed_hosts(story, needs_previous=True)
+    bucket = start_bucket(story, hosts[0])
+    install(hosts, bucket)
+    fail_to_restore(hosts, bucket)
+    follow(story, hosts, open_dashboard, keep_the_keys_from_others, move_keys_to_files, renew_certificate,
+           restore_backup, roll_back_stopped_nodes)
 
 
 @test
 def a_cluster_without_a_bucket_restores_from_a_directory(story):
-    hosts = hosts_with_packages(story)
-    install(hosts, "current")
+    hosts = installed_hosts(story)
+    install(hosts)
     on_all(hosts, printed("Back up to a directory"))
-    restore_backup(hosts)
+    restore_backup(hosts, "file:///srv/backup")
+    start_over(hosts)
 
 
 @test
 def the_runbooks_work_after_a_package_upgrade(story):
-    hosts = hosts_with_packages(story)
-    install(hosts, "previous", start_bucket(story, hosts[0]))
+    hosts = installed_hosts(story, "previous", needs_previous=True)
+    install(hosts, start_bucket(story, hosts[0]))
     follow(story, hosts, check_backup, upgrade, roll_back, upgrade, check_backup, recover, restore_snapshot, rejoin)
 
 

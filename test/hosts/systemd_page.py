@@ -1,0 +1,97 @@
+"""The steps of docs/systemd.md that several tests share. Each block runs as printed, in a new shell.
+
+PHALANX_PREVIOUS is the previous server in its source tree; see test/upgrade/run.sh. PHALANX_PACKAGE and
+PHALANX_PREVIOUS_PACKAGE name finished packages instead."""
+
+import json
+import os
+import pathlib
+import re
+import shutil
+
+import manual
+from engine import run
+from support import expect
+from support.s3 import Bucket
+from support.story import SERVER, wait_until
+from systemd_host import start_hosts
+
+SETTINGS = "/etc/phalanx/phalanx.env"
+INSTALL = "Install a cluster"
+RECOVER = "Recover from quorum loss"
+
+
+def printed(heading, index=0):
+    return manual.blocks(heading, "systemd")[index]
+
+
+def make_package(folder, finished, server):
+    folder.mkdir(parents=True)
+    if finished:
+        shutil.copy(finished, folder)
+        return
+    build = pathlib.Path(server).parents[1]
+    run("cmake", "--build", build, "--target", "manual")
+    run(build.parent / "scripts/package.sh",
+        env={**os.environ, "PACKAGE_DIR": str(folder), "DPKG_DEB_COMPRESSOR_TYPE": "none"})
+
+
+def on_all(hosts, script):
+    for host in hosts:
+        host.run(script)
+
+
+def installed_hosts(story, folder="current", count=3, needs_previous=False):
+    shared, given = story.directory / "shared", os.environ.get
+    if needs_previous:
+        make_package(shared / "previous", given("PHALANX_PREVIOUS_PACKAGE"), given("PHALANX_PREVIOUS"))
+    make_package(shared / "current", given("PHALANX_PACKAGE"), SERVER)
+    hosts = start_hosts(story, count, shared)
+    on_all(hosts, f"cd {folder}; " + printed(INSTALL))
+    return hosts
+
+
+def start_bucket(story, host):
+    return host.in_network(lambda: Bucket(story, page_size=1000, host=host.address))
+
+
+def write_settings(hosts, bucket=None):
+    """All hosts get the same file."""
+    values = dict(line.split("=", 1) for line in hosts[0].run(printed(INSTALL, 1)).split())
+    example = manual.blocks(INSTALL, "systemd", "ini")[0]
+    if bucket:
+        example += "AWS_ENDPOINT_URL_S3=...\n"
+        values |= bucket.settings
+    else:
+        example = re.sub(r"(BACKUP_URL|AWS_).*\n", "", example)
+    example = re.sub(r"(\w+)=\.\.\.", lambda line: f"{line[1]}={values[line[1]]}", example)
+    for host in hosts:
+        host.run(f"cat >{SETTINGS}", example)
+        expect(host.run(f"stat -c %a {SETTINGS}") == "600\n")
+
+
+def start(hosts):
+    on_all(hosts, printed(INSTALL, 2))
+
+
+def expect_three_voters(hosts):
+    def count(host):
+        return len(re.findall(r"(?m)^\S+ +\S+ +(voter|leader) ", host.run("phalanx members || true")))
+    for host in hosts:
+        wait_until(lambda host=host: count(host) == 3, 90, f"three voters on {host.name}")
+        host.run("phalanx ok-to-stop -wait 2m")
+
+
+def problems(host):
+    return json.loads(host.run("phalanx doctor -o json || true"))["problems"]
+
+
+def wait_for_advice(host, cause):
+    """Returns the action of the problem in which doctor names this cause."""
+    def find():
+        return next((one["action"] for one in problems(host) if cause in one["text"] + one["action"]), None)
+    return wait_until(find, 90, f"that doctor says {cause!r} on {host.name}")
+
+
+def command_in(advice, start_of_it):
+    return re.search(f"`({start_of_it}.*?)`", advice)[1]
