@@ -256,6 +256,7 @@ static enum status make_log(struct store_directory *directory,
                             const struct store_log_options *options, struct store_log **ret_log) {
     struct store_env_options env_options = {.reserve_bytes = meta_reserve(options->reserve_bytes),
                                             .is_small = true,
+                                            .holds_identity = true,
                                             .visit = check_record};
     struct store_log *log = calloc(1, sizeof *log);
     if (!log)
