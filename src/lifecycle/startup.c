@@ -77,6 +77,18 @@ static void rejoin(struct lifecycle *l, const struct node_directory *d) {
     lifecycle__open_log(l);
 }
 
+/* A node changes its record before it moves any data. So this move concerned stores without a
+ * committed entry, such as those of an abandoned bootstrap, and no operator has to confirm it. */
+static bool was_moving_empty_stores(const struct node_directory *d) {
+    return d->has_unfinished_aside && !d->has_unfinished_restore &&
+           d->record.founding == NODE_FOUNDS_ANY;
+}
+
+static void finish_move(struct lifecycle *l) {
+    lifecycle__ask(l, LIFECYCLE_ACTION_SET_ASIDE);
+    lifecycle__open_log(l);
+}
+
 /* ---- Which data to serve --------------------------------------------------------------------- */
 
 /* Whether the stores hold nothing but an earlier conversion, which no cluster has continued. */
@@ -167,6 +179,8 @@ void lifecycle__directory_opened(struct lifecycle *l, const struct node_director
         lifecycle__stop(l, LIFECYCLE_REASON_TWO_STORES);
     else if (is_forced)
         force(l, d);
+    else if (was_moving_empty_stores(d) && !l->config.is_alone)
+        finish_move(l);
     else
         lifecycle__open_log(l);
 }
