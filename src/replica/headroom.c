@@ -105,11 +105,15 @@ static uint64_t defragmented_bytes(const struct replica *r) {
     return r->state_room.used_bytes - r->state_room.fragmented_bytes;
 }
 
+static uint64_t overdraft_bytes(const struct replica *r) {
+    return quota_bytes(r) / OVERDRAFT_DIVISOR;
+}
+
 /* The space that a running defragmentation frees counts as free. */
 static bool is_within_overdraft(const struct replica *r, uint64_t added_bytes) {
     bool is_copying = r->headroom.step == HEADROOM_DEFRAGMENTING;
     uint64_t bytes = is_copying ? defragmented_bytes(r) : r->state_room.used_bytes;
-    return excess(bytes + added_bytes, quota_bytes(r)) <= quota_bytes(r) / OVERDRAFT_DIVISOR;
+    return excess(bytes + added_bytes, quota_bytes(r)) <= overdraft_bytes(r);
 }
 
 bool replica__needs_compaction(const struct replica *r) {
@@ -147,11 +151,13 @@ static bool fits_without_last_tombstones(const struct replica *r, uint64_t size)
     return missing_bytes(r, size, 0) <= each * meta->deleted_count;
 }
 
-/* While history remains, compaction adds to the yield, so fewer copies are needed. */
+/* While history remains, compaction adds to the yield, so fewer copies are needed. The
+ * node waits for that until half of the overdraft is used. */
 static bool defragmentation_pays(const struct replica *r) {
     const struct kv_room *room = &r->state_room;
     bool is_short = room->used_bytes + room->used_bytes / EARLY_DIVISOR > quota_bytes(r);
-    bool is_last_resort = replica__is_over_quota(r) || (is_short && !has_history(r));
+    bool is_late = excess(room->used_bytes, quota_bytes(r)) > overdraft_bytes(r) / 2;
+    bool is_last_resort = is_late || (is_short && !has_history(r));
     uint64_t yield_min = room->used_bytes / (is_last_resort ? LAST_YIELD_DIVISOR : YIELD_DIVISOR);
     return room->fragmented_bytes > yield_min && defragmented_bytes(r) < room->quota_bytes;
 }
