@@ -11,6 +11,7 @@
 #include "os/logger.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <grpc/support/alloc.h>
 #include <linux/tcp.h> /* glibc's own lacks the received bytes */
@@ -23,6 +24,7 @@
 #include <sys/queue.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* At most this many descriptors are withheld from clients, for HTTP threads, log segments, a second
@@ -96,10 +98,14 @@ static _Atomic uint64_t refused_total;
 
 /* ---- Sockets ------------------------------------------------------------------------------- */
 
+/* A sandbox such as gVisor lacks SO_COOKIE. There the inode identifies the socket. */
 static uint64_t cookie_of(int fd) {
     uint64_t cookie = 0;
     socklen_t len = sizeof cookie;
-    return getsockopt(fd, SOL_SOCKET, SO_COOKIE, &cookie, &len) == 0 ? cookie : 0;
+    struct stat info;
+    if (getsockopt(fd, SOL_SOCKET, SO_COOKIE, &cookie, &len) == 0)
+        return cookie;
+    return errno != EBADF && fstat(fd, &info) == 0 && S_ISSOCK(info.st_mode) ? info.st_ino : 0;
 }
 
 /* Duplicates the connection's descriptor, so that reuse of the number cannot affect the caller.
