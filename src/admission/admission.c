@@ -18,12 +18,12 @@ static const struct share {
     enum admission_rule rule;
 } shares[] = {ADMISSION_CLASS_TABLE(ROW)};
 
-struct admission *admission_new(size_t memory_bytes) {
+struct admission *admission_new(size_t memory_bytes, admission_meter *meter) {
     struct admission *admission = calloc(1, sizeof *admission);
     CHECK(admission != NULL);
     admission->refs = 1;
+    admission->meter = meter;
     CHECK(pthread_mutex_init(&admission->lock, NULL) == 0);
-    TAILQ_INIT(&admission->awaiting);
     admission->memory_bytes = memory_bytes;
     admission->pool_bytes = admission_parts(memory_bytes, ADMISSION_POOL_PARTS);
     admission->long_lived_bytes_max = admission_parts(memory_bytes, ADMISSION_LONG_LIVED_PARTS);
@@ -70,8 +70,8 @@ size_t admission_used(const struct admission *admission, enum admission_class cl
     return atomic_load_explicit(&admission->classes[class].used_bytes, memory_order_relaxed);
 }
 
-size_t admission__used_by(const struct admission *admission, enum admission_class class,
-                          admission_client client) {
+size_t admission_used_by(const struct admission *admission, enum admission_class class,
+                         admission_client client) {
     return atomic_load_explicit(&admission->accounts[admission_account(client)].bytes[class],
                                 memory_order_relaxed);
 }
@@ -89,7 +89,7 @@ void admission_note_resident(struct admission *admission, size_t bytes) {
 
 bool admission_is_memory_low(const struct admission *admission) {
     return atomic_load_explicit(&admission->resident_bytes, memory_order_relaxed) >
-           admission->memory_bytes / 8 * 7;
+           admission->memory_bytes / 4 * 3;
 }
 
 /* ---- Limits ---------------------------------------------------------------------------------- */
@@ -101,8 +101,6 @@ static bool is_long_lived(size_t class) {
 /* A leader inherits any number of leases, and their clients must still be able to connect. */
 size_t admission__borrowed(const struct admission *admission, enum admission_class class) {
     const struct admission__class *ledger = &admission->classes[class];
-    if (class == ADMISSION_WINDOWS)
-        return 0;
     size_t bytes = admission__excess(admission_used(admission, class), ledger->reserve_bytes);
     return class == ADMISSION_LEASES ? least(bytes, ledger->maximum_bytes) : bytes;
 }
@@ -115,8 +113,6 @@ size_t admission_maximum(const struct admission *admission, enum admission_class
 static size_t limit_with(const struct admission *admission, enum admission_class class,
                          size_t lent_bytes) {
     const struct admission__class *ledger = &admission->classes[class];
-    if (class == ADMISSION_WINDOWS)
-        lent_bytes /= ADMISSION_WINDOWS_FREE_PART;
     return least(ledger->maximum_bytes, ledger->reserve_bytes + lent_bytes);
 }
 
@@ -129,11 +125,14 @@ size_t admission_limit(const struct admission *admission, enum admission_class c
     return limit_with(admission, class, free_bytes);
 }
 
-/* Waiting lists hold memory of the calls class, so the limit for lists must ignore that class. */
+/* Waiting lists hold memory of the calls class, so the limit for lists must ignore that class.
+ * The first list also ignores requests before the gate, where writes may be waiting for it. */
 size_t admission__limit_now(const struct admission *admission, enum admission_class class) {
     size_t free_bytes = admission->pool_bytes;
+    enum admission_class last =
+        admission_used(admission, class) ? ADMISSION_CALLS : ADMISSION_ARRIVED;
     for (enum admission_class i = 0; i < (enum admission_class)ADMISSION_CLASSES; i++)
-        if (i != class && !(class == ADMISSION_LISTS && i == ADMISSION_CALLS))
+        if (i != class && !(class == ADMISSION_LISTS && i >= ADMISSION_CALLS && i <= last))
             free_bytes = admission__excess(free_bytes, admission__borrowed(admission, i));
     if (class != ADMISSION_LISTS)
         free_bytes =

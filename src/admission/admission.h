@@ -9,7 +9,7 @@
  * admission_release() empties it from any state. Requests wait at a gate instead (gate.h).
  *
  * Any thread; one at a time for each reservation, except where a function says otherwise. Only
- * waiting and eviction take a lock, so each thread can exceed a limit by one item. */
+ * waiting takes a lock, so each thread can exceed a limit by one item. */
 #ifndef PHALANX_ADMISSION_H
 #define PHALANX_ADMISSION_H
 
@@ -20,19 +20,27 @@
 
 #include <stdatomic.h>
 
-/* A client that has made no progress for this long has stalled. */
+/* A client has stalled if it moves less than ADMISSION_PROGRESS_BYTES in ADMISSION_STALL_MS. One
+ * that keeps the minimal rate never does. */
 #define ADMISSION_STALL_MS 3000
+#define ADMISSION_BYTES_PER_MS_MIN ((size_t)16)
+#define ADMISSION_PROGRESS_BYTES (ADMISSION_BYTES_PER_MS_MIN * ADMISSION_STALL_MS * 2 / 3)
+
+enum admission_direction { ADMISSION_FROM_CLIENT, ADMISSION_TO_CLIENT };
+
+/* Returns when another ADMISSION_PROGRESS_BYTES had last passed the client's socket, or 0.
+ * NODE_UNKNOWN, like a NULL meter: the socket counts no bytes. */
+typedef uint64_t admission_meter(admission_client client, enum admission_direction direction,
+                                 uint64_t now_ms);
 
 struct admission;
 
 /* The caller gets one reference. A reservation that may outlive the caller needs its own. */
-struct admission *admission_new(size_t memory_bytes);
+struct admission *admission_new(size_t memory_bytes, admission_meter *meter);
 void admission_ref(struct admission *admission);
 void admission_unref(struct admission *admission);
 
 /* ---- Reservations ---------------------------------------------------------------------------- */
-
-enum admission_verdict { ADMISSION_KEPT, ADMISSION_STALLED, ADMISSION_DISPLACED };
 
 struct admission_reservation {
     struct admission *admission;
@@ -42,13 +50,11 @@ struct admission_reservation {
     /* Read-only for the owner. */
     atomic_size_t bytes;
     size_t wanted_bytes; /* 0: it does not wait */
-    atomic_bool awaits_client;
     /* Private. */
     bool has_waited;
     uint64_t waits_since_ms;
-    _Atomic uint64_t progress_at_ms;
-    _Atomic enum admission_verdict verdict;
-    TAILQ_ENTRY(admission_reservation) link;
+    uint64_t awaits_since_ms; /* 0: it does not wait for its client */
+    size_t backlog_bytes;     /* the most that its connection has had to move since then */
 };
 
 void admission_reservation_init(struct admission_reservation *r, struct admission *admission,
@@ -57,13 +63,6 @@ void admission_reservation_init(struct admission_reservation *r, struct admissio
 /* Grows `r` to `bytes` if the class's rule allows that now. Overtakes waiting reservations only
  * if that cannot starve them. False: `r` is unchanged, and stalled holders may be evicted. */
 MUST_USE bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t now_ms);
-
-/* Reserves memory for a write's response, which cannot wait. `r` moves to ADMISSION_LISTS and may
- * fill the whole pool. Beyond that, stalled lists are evicted, then the lists of clients that hold
- * more than this client would. False: eviction does not free enough, or memory is low and this
- * client has a backlog. */
-MUST_USE bool admission_reserve_by_force(struct admission_reservation *r, size_t bytes,
-                                         uint64_t now_ms);
 
 /* Releases the memory of `r` and queues `r` for `bytes`. Clients are served round-robin. */
 void admission_wait(struct admission_reservation *r, size_t bytes, uint64_t now_ms);
@@ -85,18 +84,24 @@ void admission_release(struct admission_reservation *r);
  * it again changes nothing. A reservation of 0 bytes stands for memory that clients share. */
 void admission_await_client(struct admission_reservation *r, uint64_t since_ms);
 void admission_stop_awaiting(struct admission_reservation *r);
-/* The client has kept up until `at_ms`. Several threads may do this at once. */
+/* The client has received a large response: see admission_is_receiving_pages(). */
 void admission_note_progress(struct admission_reservation *r, uint64_t at_ms);
 
-/* True once for each eviction: end the call that holds this memory. */
+/* Whether a client has stalled on `bytes` that it could have sent or read from `since_ms` on. */
+bool admission_has_stalled(const struct admission *admission, admission_client client,
+                           enum admission_direction direction, size_t bytes, uint64_t since_ms,
+                           uint64_t now_ms);
+/* Somebody lacks `bytes` of a class. 0: its waiters have only used up their own shares. */
+void admission_relieve(struct admission *admission, enum admission_class class, size_t bytes,
+                       uint64_t now_ms);
+/* True: its client has stalled and holds memory that others lack. End the call that owns `r`. */
 MUST_USE bool admission_take_eviction(struct admission_reservation *r, uint64_t now_ms);
 /* Rises when a reservation does not fit. The owners of reservations then look for evictions. */
 uint64_t admission_shortages(const struct admission *admission);
 
 /* ---- Queries --------------------------------------------------------------------------------- */
 
-/* The classes that cannot wait may exceed the pool together. They are cut back only while the
- * process's measured memory is above 7/8 of its limit, so that a wrong estimate refuses nothing. */
+/* gRPC's buffers are in no class, so the process's memory is measured. Above 3/4, it is low. */
 void admission_note_resident(struct admission *admission, size_t bytes);
 bool admission_is_memory_low(const struct admission *admission);
 
@@ -124,6 +129,8 @@ bool admission_is_receiving_pages(const struct admission *admission, admission_c
 /* ---- Metrics --------------------------------------------------------------------------------- */
 
 size_t admission_used(const struct admission *admission, enum admission_class class);
+size_t admission_used_by(const struct admission *admission, enum admission_class class,
+                         admission_client client);
 size_t admission_used_total(const struct admission *admission);
 void admission_count_wait(struct admission *admission, enum admission_class class,
                           uint64_t wait_ms);

@@ -1,28 +1,33 @@
 #include "admission/gate.h"
 
 #include "admission/ledger.h"
-#include "base/bytes.h"
 #include "base/container.h"
 #include "base/mix.h"
 
-/* Bytes charged for a message until it arrives. The small estimate allows for mispredictions. */
+/* Bytes charged for a small message until it arrives. This allows for mispredictions. */
 #define EXPECTED_SMALL_BYTES (256 * KIB)
-#define EXPECTED_BULK_BYTES (1 * MIB)
 
 /* After a bulk message, this many small ones restore the client's prediction. */
 #define DOUBT_MAX 8
 
-#define FEW_REQUESTS 64
+/* So many requests may wait at each gate, however little memory is free. */
+#define WAITING_MIN 16
 
-/* A waiting message is charged from this size on, and each client may fill so many windows. */
-#define BUFFERED_BYTES_MIN (4 * KIB)
-#define FEW_WINDOWS 16
+/* The gate is narrower than the log. That also holds while one gate has taken a whole class and the
+ * others take their parts, which is less than twice the class. */
+_Static_assert(2 * (ADMISSION_SMALL_CEILING + ADMISSION_BULK_CEILING) <= UNAPPLIED_BYTES_MAX,
+               "the admitted bytes fit the log");
+_Static_assert(2 * ADMISSION_REQUESTS_MAX <= UNAPPLIED_ENTRIES_MAX,
+               "the admitted requests fit the log");
 
 void admission_gate_init(struct admission_gate *gate, struct admission *admission,
                          size_t gate_count) {
+    size_t bytes = admission_maximum(admission, ADMISSION_SMALL_REQUESTS) +
+                   admission_maximum(admission, ADMISSION_BULK_REQUESTS);
+    CHECK(bytes <= admission_parts(admission->memory_bytes, ADMISSION_UNAPPLIED_PARTS));
     gate->admission = admission;
-    gate->small_bytes_max = admission_maximum(admission, ADMISSION_SMALL_REQUESTS) / gate_count;
-    gate->bulk_bytes_max = admission_maximum(admission, ADMISSION_BULK_REQUESTS) / gate_count;
+    gate->gate_count = gate_count;
+    gate->request_bytes = bytes / ADMISSION_REQUESTS_MAX;
     for (size_t i = 0; i < ADMISSION_LANES; i++)
         admission_queue_init(&gate->lanes[i]);
 }
@@ -66,44 +71,30 @@ static enum admission_lane choose_lane(struct admission_gate *gate,
     return ticket->is_small_method ? ADMISSION_LANE_SMALL : ADMISSION_LANE_NEW;
 }
 
-/* A message of known size has been received, and its owner has charged it. */
-static size_t predict_buffered(struct admission_gate *gate, const struct admission_ticket *ticket) {
-    const struct admission_prediction *prediction = slot_of(gate, ticket);
-    bool is_charged = ticket->message_bytes == ADMISSION_SIZE_UNKNOWN &&
-                      is_about(prediction, ticket) &&
-                      prediction->buffered_bytes >= BUFFERED_BYTES_MIN;
-    return is_charged ? prediction->buffered_bytes : 0;
-}
-
-/* It falls at once but rises in steps, so that a rare large message gets no small ones refused. */
-static void note_buffered(const struct admission_gate *gate,
-                          struct admission_prediction *prediction, size_t bytes) {
-    size_t step_bytes = 2 * (prediction->buffered_bytes + KIB);
-    size_t window_bytes = admission_window_bytes(gate->admission->memory_bytes);
-    prediction->buffered_bytes = (uint32_t)least(bytes, least(step_bytes, window_bytes));
-}
-
 /* ---- Memory ---------------------------------------------------------------------------------- */
 
-static size_t *held_in(struct admission_gate *gate, enum admission_class class) {
-    return class == ADMISSION_SMALL_REQUESTS ? &gate->small_bytes : &gate->bulk_bytes;
+/* Whether less than 1/`part` of a class is in use, or of this gate's share of it. */
+static bool is_below(const struct admission_gate *gate, enum admission_class class, size_t part) {
+    size_t limit = admission_maximum(gate->admission, class) / part;
+    return gate->held_bytes[class] * gate->gate_count < limit ||
+           admission_used(gate->admission, class) < limit;
 }
 
 static void take(struct admission_gate *gate, struct admission_ticket *ticket,
                  enum admission_class class) {
     size_t expected =
-        ticket->lane == ADMISSION_LANE_SMALL ? EXPECTED_SMALL_BYTES : EXPECTED_BULK_BYTES;
+        ticket->lane == ADMISSION_LANE_SMALL ? EXPECTED_SMALL_BYTES : ADMISSION_EXPECTED_BYTES;
     ticket->place = ADMISSION_ADMITTED;
     ticket->class = class;
     ticket->taken_bytes = ticket->message_bytes == ADMISSION_SIZE_UNKNOWN
                               ? expected
-                              : ticket->message_bytes + ADMISSION_REQUEST_BYTES;
-    *held_in(gate, class) += ticket->taken_bytes;
+                              : ticket->message_bytes + gate->request_bytes;
+    gate->held_bytes[class] += ticket->taken_bytes;
     admission__take(gate->admission, class, ticket->entry.client, ticket->taken_bytes);
 }
 
 static void give_back(struct admission_gate *gate, const struct admission_ticket *ticket) {
-    *held_in(gate, ticket->class) -= ticket->taken_bytes;
+    gate->held_bytes[ticket->class] -= ticket->taken_bytes;
     admission__give_back(gate->admission, ticket->class, ticket->entry.client, ticket->taken_bytes);
 }
 
@@ -112,16 +103,12 @@ static bool is_empty(const struct admission_gate *gate, enum admission_lane lane
 }
 
 static bool has_small_room(const struct admission_gate *gate, enum admission_lane lane) {
-    switch (lane) {
-    case ADMISSION_LANE_SMALL: return gate->small_bytes < gate->small_bytes_max;
-    case ADMISSION_LANE_NEW: return gate->small_bytes < gate->small_bytes_max / 2;
-    case ADMISSION_LANE_BULK: break;
-    }
-    return false;
+    return lane != ADMISSION_LANE_BULK &&
+           is_below(gate, ADMISSION_SMALL_REQUESTS, lane == ADMISSION_LANE_NEW ? 2 : 1);
 }
 
 static bool has_bulk_room(const struct admission_gate *gate, enum admission_lane lane) {
-    if (gate->bulk_bytes >= gate->bulk_bytes_max)
+    if (!is_below(gate, ADMISSION_BULK_REQUESTS, 1))
         return false;
     switch (lane) {
     case ADMISSION_LANE_SMALL:
@@ -145,27 +132,22 @@ static void admit(struct admission_gate *gate, struct admission_ticket *ticket) 
 
 /* ---- Tickets --------------------------------------------------------------------------------- */
 
-bool admission_gate_may_wait(struct admission_gate *gate, const struct admission_ticket *ticket) {
-    const struct admission *admission = gate->admission;
-    size_t bytes = admission_is_memory_low(admission) ? predict_buffered(gate, ticket) : 0;
-    return bytes == 0 ||
-           admission__used_by(admission, ADMISSION_WINDOWS, ticket->entry.client) <
-               FEW_WINDOWS * admission_window_bytes(admission->memory_bytes) ||
-           admission_has_room(admission, ADMISSION_WINDOWS, bytes);
+static struct admission__account *account_of(struct admission_gate *gate,
+                                             const struct admission_ticket *ticket) {
+    return &gate->admission->accounts[admission_account(ticket->entry.client)];
 }
 
 bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *ticket) {
     CHECK(ticket->place == ADMISSION_OUTSIDE);
     ticket->lane = choose_lane(gate, ticket);
-    if (ticket->message_bytes <= ADMISSION_EXEMPT_BYTES_MAX) {
+    if (ticket->is_small_method && ticket->message_bytes <= ADMISSION_EXEMPT_BYTES_MAX) {
         take(gate, ticket, ADMISSION_SMALL_REQUESTS);
     } else if (is_empty(gate, ticket->lane) && has_room(gate, ticket->lane)) {
         admit(gate, ticket);
     } else {
         ticket->place = ADMISSION_WAITING;
-        ticket->taken_bytes = predict_buffered(gate, ticket);
-        admission__take(gate->admission, ADMISSION_WINDOWS, ticket->entry.client,
-                        ticket->taken_bytes);
+        gate->refusable_count += ticket->is_refusable;
+        account_of(gate, ticket)->refusable_count += ticket->is_refusable;
         admission_queue_add(&gate->lanes[ticket->lane], &ticket->entry);
     }
     return ticket->place == ADMISSION_ADMITTED;
@@ -214,7 +196,6 @@ struct admission_ticket *admission_gate_next(struct admission_gate *gate) {
 void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket *ticket,
                            size_t bytes) {
     struct admission_prediction *prediction = prediction_of(gate, ticket);
-    note_buffered(gate, prediction, bytes);
     ticket->message_bytes = bytes;
     ticket->lane = lane_of_size(bytes);
     if (ticket->lane == ADMISSION_LANE_BULK)
@@ -224,7 +205,8 @@ void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket 
     if (ticket->place != ADMISSION_ADMITTED)
         return;
     /* While the bulk class is full, a bulk message keeps its class, so memory stays bounded. */
-    bool is_moved = ticket->lane == ADMISSION_LANE_BULK && gate->bulk_bytes < gate->bulk_bytes_max;
+    bool is_moved =
+        ticket->lane == ADMISSION_LANE_BULK && is_below(gate, ADMISSION_BULK_REQUESTS, 1);
     give_back(gate, ticket);
     take(gate, ticket, is_moved ? ADMISSION_BULK_REQUESTS : ticket->class);
 }
@@ -234,23 +216,45 @@ void admission_gate_demote(struct admission_gate *gate, struct admission_ticket 
     struct admission_prediction *prediction = prediction_of(gate, ticket);
     if (prediction->doubt == 0)
         prediction->doubt = 1;
-    give_back(gate, ticket);
-    take(gate, ticket, ADMISSION_BULK_REQUESTS);
+    admission_gate_leave(gate, ticket);
 }
 
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket) {
     if (ticket->place == ADMISSION_WAITING) {
         admission_queue_remove(&gate->lanes[ticket->lane], &ticket->entry);
-        admission__give_back(gate->admission, ADMISSION_WINDOWS, ticket->entry.client,
-                             ticket->taken_bytes);
+        gate->refusable_count -= ticket->is_refusable;
+        account_of(gate, ticket)->refusable_count -= ticket->is_refusable;
     } else if (ticket->place == ADMISSION_ADMITTED) {
         give_back(gate, ticket);
     }
     ticket->place = ADMISSION_OUTSIDE;
 }
 
-bool admission_has_few_requests(const struct admission *admission, admission_client client) {
-    return admission__used_by(admission, ADMISSION_SMALL_REQUESTS, client) +
-               admission__used_by(admission, ADMISSION_BULK_REQUESTS, client) <=
-           FEW_REQUESTS * ADMISSION_REQUEST_BYTES;
+size_t admission_refusable_count(const struct admission *admission, admission_client client) {
+    return admission->accounts[admission_account(client)].refusable_count;
+}
+
+struct admission_ticket *admission_gate_find_excess(const struct admission_gate *gate) {
+    const struct admission *admission = gate->admission;
+    if (gate->refusable_count <= WAITING_MIN || !admission_is_memory_low(admission))
+        return NULL;
+    size_t free_bytes = admission__excess(admission->memory_bytes, admission->resident_bytes);
+    size_t windows = free_bytes / 2 / admission_window_bytes(admission->memory_bytes);
+    if (gate->refusable_count * gate->gate_count <= windows)
+        return NULL;
+    struct admission_ticket *excess = NULL;
+    size_t most = 0;
+    for (enum admission_lane lane = 0; lane < ADMISSION_LANES; lane++) {
+        for (struct admission_entry *oldest = admission_queue_first(&gate->lanes[lane]);
+             oldest != NULL; oldest = admission_queue_next(oldest)) {
+            struct admission_ticket *newest =
+                CONTAINER_OF(oldest->older, struct admission_ticket, entry);
+            size_t count = admission_refusable_count(admission, oldest->client);
+            if (newest->is_refusable && count >= most) {
+                most = count;
+                excess = newest;
+            }
+        }
+    }
+    return excess;
 }

@@ -9,8 +9,8 @@
  *   new      no prediction yet: uses half of the small class, or alternates with the bulk lane
  *   bulk     uses the class of bulk requests only
  *
- * Within a lane, clients take turns. Each thread that receives has a gate of its own, with an equal
- * part of both classes, and only that thread may use it. */
+ * Within a lane, clients take turns. Each thread that receives has a gate of its own, and only that
+ * thread may use it. A gate always gets its equal part of a class, and more while some is free. */
 #ifndef PHALANX_ADMISSION_GATE_H
 #define PHALANX_ADMISSION_GATE_H
 
@@ -19,13 +19,14 @@
 /* A small message fits the smallest HTTP/2 window, so it is in memory before it is asked for. */
 #define ADMISSION_SMALL_BYTES_MAX ADMISSION_WINDOW_BYTES_MIN
 
-/* A message that is known to be this small, such as a forwarded renewal, never waits. */
+/* A message of a small method never waits if it is known to be this small: a forwarded renewal. */
 #define ADMISSION_EXEMPT_BYTES_MAX ((size_t)256)
 
-/* Each request counts this much more than its message. */
-#define ADMISSION_REQUEST_BYTES ((size_t)256)
+/* Beside its message, each request is charged so much that this many fill both classes. */
+#define ADMISSION_REQUESTS_MAX (2 * REQUESTS_MAX)
 
 #define ADMISSION_SIZE_UNKNOWN SIZE_MAX
+#define ADMISSION_EXPECTED_BYTES MIB /* charged for a message that may be large, until it arrives */
 
 #define ADMISSION_PREDICTIONS 4096
 
@@ -34,17 +35,19 @@ enum admission_lane { ADMISSION_LANE_SMALL, ADMISSION_LANE_NEW, ADMISSION_LANE_B
 
 enum admission_place { ADMISSION_OUTSIDE, ADMISSION_WAITING, ADMISSION_ADMITTED };
 
-/* Tracks one message. The owner sets the first four fields while the ticket is outside. */
+/* Tracks one message. The owner sets the first five fields while the ticket is outside. */
 struct admission_ticket {
     struct admission_entry entry; /* its client */
     uint32_t method;              /* any number that tells the methods apart */
     bool is_small_method;         /* its messages are small unless the client shows otherwise */
-    size_t message_bytes;         /* or ADMISSION_SIZE_UNKNOWN */
+    bool
+        is_refusable; /* while it waits, its message may fill a window that nobody is charged for */
+    size_t message_bytes; /* or ADMISSION_SIZE_UNKNOWN */
 
     enum admission_place place;
     enum admission_lane lane;
     enum admission_class class; /* valid once admitted */
-    size_t taken_bytes;         /* of `class`, or of ADMISSION_WINDOWS while it waits */
+    size_t taken_bytes;
 };
 
 struct admission_prediction {
@@ -52,14 +55,15 @@ struct admission_prediction {
     uint16_t method;
     uint8_t doubt; /* small messages that must still come before the next counts as small */
     bool is_set;
-    uint32_t buffered_bytes; /* how much of its window the next message fills */
 };
 
 struct admission_gate {
     struct admission *admission;
-    size_t small_bytes, small_bytes_max;
-    size_t bulk_bytes, bulk_bytes_max;
-    bool is_bulks_turn; /* the bulk lane goes before the new lane */
+    size_t gate_count;
+    size_t request_bytes; /* charged for each request beside its message */
+    size_t held_bytes[ADMISSION_CLASSES];
+    size_t refusable_count; /* among the waiting tickets */
+    bool is_bulks_turn;     /* the bulk lane goes before the new lane */
     struct admission_queue lanes[ADMISSION_LANES];
     struct admission_prediction predictions[ADMISSION_PREDICTIONS];
 };
@@ -68,8 +72,6 @@ struct admission_gate {
 void admission_gate_init(struct admission_gate *gate, struct admission *admission,
                          size_t gate_count);
 
-/* False: memory is low, and many large messages of this client wait. Refuse its new call. */
-bool admission_gate_may_wait(struct admission_gate *gate, const struct admission_ticket *ticket);
 /* True: the ticket is admitted. Otherwise it waits for admission_gate_next(). */
 MUST_USE bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *ticket);
 /* Admits a part of a message that has arrived, without waiting. While `whole` is admitted, the part
@@ -82,16 +84,20 @@ bool admission_gate_has_waiting(const struct admission_gate *gate);
  * this until it returns NULL. */
 struct admission_ticket *admission_gate_next(struct admission_gate *gate);
 
+/* While memory is low, the windows of waiting requests must fit in half of the free memory.
+ * Returns a waiting ticket beyond that, the newest of the client with the most; or NULL. */
+struct admission_ticket *admission_gate_find_excess(const struct admission_gate *gate);
+
 /* Reports that the message has arrived. Corrects the prediction and, if the ticket is admitted,
  * the bytes charged to it. */
 void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket *ticket,
                            size_t bytes);
-/* The message of an admitted ticket is late: it and its client's next one count as bulk. */
+/* Like admission_gate_leave(), and the client's next message to this method counts as bulk. */
 void admission_gate_demote(struct admission_gate *gate, struct admission_ticket *ticket);
 /* Removes a ticket from the gate and releases its memory. Valid in every state. */
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket);
 
-/* Whether a client has only a few small requests in flight, at all gates together. */
-bool admission_has_few_requests(const struct admission *admission, admission_client client);
+/* The refusable tickets of a client that wait, at all gates together. Any thread. */
+size_t admission_refusable_count(const struct admission *admission, admission_client client);
 
 #endif

@@ -15,27 +15,28 @@ struct admission__class {
     _Atomic uint64_t waits_total;
     _Atomic uint64_t wait_ms_total;
     _Atomic uint64_t refused_total;
+    _Atomic uint64_t short_until_ms;
     /* Written under the lock. */
     atomic_size_t waiting_bytes;
     atomic_size_t awaited_bytes; /* needed by the next waiter; new requests leave them free */
-    _Atomic uint64_t evict_at_ms;
     struct admission_queue waiting;
 };
 
 struct admission__account {
     atomic_size_t bytes[ADMISSION_CLASSES];
     _Atomic uint64_t progress_at_ms;
+    atomic_size_t refusable_count; /* its tickets that wait at a gate and may be refused */
 };
 
 struct admission {
     atomic_size_t refs;
+    admission_meter *meter;
     size_t memory_bytes;
     atomic_size_t resident_bytes;
     size_t pool_bytes;
     size_t long_lived_bytes_max;
     _Atomic uint64_t shortages;
     pthread_mutex_t lock;
-    TAILQ_HEAD(admission__holders, admission_reservation) awaiting; /* the oldest first */
     struct admission__class classes[ADMISSION_CLASSES];
     /* Only the pages of accounts in use become resident. */
     struct admission__account accounts[ADMISSION_ACCOUNTS];
@@ -49,17 +50,11 @@ void admission__take(struct admission *admission, enum admission_class class,
                      admission_client client, size_t bytes);
 void admission__give_back(struct admission *admission, enum admission_class class,
                           admission_client client, size_t bytes);
-size_t admission__used_by(const struct admission *admission, enum admission_class class,
-                          admission_client client);
 size_t admission__borrowed(const struct admission *admission, enum admission_class class);
 /* The limit of a class, given what other classes borrow and the next waiting list needs. */
 size_t admission__limit_now(const struct admission *admission, enum admission_class class);
 /* Whether an item that holds `held_bytes` of the class can grow to `bytes`. */
 bool admission__fits(const struct admission *admission, enum admission_class class,
                      size_t held_bytes, size_t bytes);
-
-/* Evicts to free `bytes` of a class. 0: all waiters have their share. Call without the lock. */
-void admission__relieve(struct admission *admission, enum admission_class class, size_t bytes,
-                        uint64_t now_ms);
 
 #endif

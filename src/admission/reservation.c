@@ -35,7 +35,7 @@ void admission_shrink_by(struct admission_reservation *r, size_t bytes) {
 
 static bool is_within_share(const struct admission_reservation *r, size_t bytes) {
     const struct admission *admission = r->admission;
-    size_t own = admission__used_by(admission, r->class, r->entry.client);
+    size_t own = admission_used_by(admission, r->class, r->entry.client);
     size_t more = bytes - r->bytes;
     switch (admission->classes[r->class].rule) {
     case ADMISSION_IN_TURN:
@@ -54,7 +54,7 @@ static bool is_within_share(const struct admission_reservation *r, size_t bytes)
 static bool fits(const struct admission_reservation *r, size_t bytes) {
     const struct admission__class *class = &r->admission->classes[r->class];
     if (class->rule == ADMISSION_FEW_FIRST &&
-        admission__used_by(r->admission, r->class, r->entry.client) == 0)
+        admission_used_by(r->admission, r->class, r->entry.client) == 0)
         return true;
     if (class->rule == ADMISSION_UNTIL_FULL || class->rule == ADMISSION_FEW_FIRST)
         return class->used_bytes <= class->maximum_bytes;
@@ -84,7 +84,7 @@ bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t n
     bool is_queued =
         r->admission->classes[r->class].rule == ADMISSION_HALF_EACH && r->class != ADMISSION_EVENTS;
     if (!is_queued)
-        admission__relieve(r->admission, r->class, bytes - r->bytes, now_ms);
+        admission_relieve(r->admission, r->class, bytes - r->bytes, now_ms);
     return false;
 }
 
@@ -148,7 +148,7 @@ struct admission_reservation *admission_next(struct admission *admission,
     struct admission_reservation *r = grant(admission, class);
     pthread_mutex_unlock(&admission->lock);
     if (r == NULL) {
-        admission__relieve(admission, class, admission->classes[class].awaited_bytes, now_ms);
+        admission_relieve(admission, class, admission->classes[class].awaited_bytes, now_ms);
         return NULL;
     }
     r->has_waited = true;

@@ -21,6 +21,10 @@
 /* What the long-lived classes may borrow together. The rest keeps responses moving. */
 #define ADMISSION_LONG_LIVED_PARTS 44
 
+/* The gate stops growing with the memory, because the log behind it does too. */
+#define ADMISSION_SMALL_CEILING (8 * MIB)
+#define ADMISSION_BULK_CEILING (24 * MIB)
+
 /* How a class is divided among clients. */
 enum admission_rule {
     /* First come, first served, or by a queue in front of the class. */
@@ -36,7 +40,8 @@ enum admission_rule {
     ADMISSION_LONG_LIVED,
 };
 
-/* X(identifier, label in metrics, reserve, maximum, ceiling in bytes, rule) */
+/* X(identifier, label in metrics, reserve, maximum, ceiling in bytes, rule)
+ * Eviction covers the classes from CALLS on. Those from HTTP_UPLOADS on wait for a socket. */
 // clang-format off
 #define ADMISSION_CLASS_TABLE(X) \
     X(CONNECTIONS,    "connections",    2, 40, SIZE_MAX,            LONG_LIVED) \
@@ -48,8 +53,10 @@ enum admission_rule {
     /* What gRPC and the server keep for each call, from its arrival until its response is sent. */ \
     X(CALLS,          "calls",          0, 40, SIZE_MAX,            FEW_FIRST) \
     /* Requests, from before they are received until they have their responses: gate.h. */ \
-    X(SMALL_REQUESTS, "small_requests", 2,  2, SIZE_MAX,            IN_TURN) \
-    X(BULK_REQUESTS,  "bulk_requests",  5,  5, SIZE_MAX,            IN_TURN) \
+    X(SMALL_REQUESTS, "small_requests", 2,  2, ADMISSION_SMALL_CEILING, IN_TURN) \
+    X(BULK_REQUESTS,  "bulk_requests",  5,  5, ADMISSION_BULK_CEILING, IN_TURN) \
+    /* Requests that arrive slowly, and have left their place at the gate to others. */ \
+    X(SLOW_REQUESTS,  "waiting_requests", 0, 17, SIZE_MAX,          IN_TURN) \
     /* Requests from followers that wait at the leader's gate. */ \
     X(FORWARDED,      "forwarded",      0, 10, SIZE_MAX,            IN_TURN) \
     /* Bulk messages that wait at a gate after their stream was idle, or wait for its client. */ \
@@ -66,15 +73,8 @@ enum admission_rule {
     X(LISTS,          "lists",          0, 48, SIZE_MAX,            HALF_EACH) \
     /* The gateway's copies of responses and their JSON, divided in the same way. */ \
     X(HTTP_PAGES,     "http_pages",     1, 12, SIZE_MAX,            HALF_EACH) \
-    X(HTTP_LISTS,     "http_lists",     0, 12, SIZE_MAX,            HALF_EACH) \
-    /* What gRPC has buffered of requests that wait at a gate, as predicted. The maximum holds */ \
-    /* only while memory is low. It is no borrower: the requests ahead need the pool to finish. */ \
-    X(WINDOWS,        "waiting_requests", 0, 17, SIZE_MAX,          IN_TURN)
+    X(HTTP_LISTS,     "http_lists",     0, 12, SIZE_MAX,            HALF_EACH)
 // clang-format on
-
-/* Waiting requests get only this part of the free pool. The other classes can still borrow all of
- * it, and each burst of new calls is in memory before the server can refuse it. */
-#define ADMISSION_WINDOWS_FREE_PART 3
 
 #define ADMISSION_PAGE_BYTES_MAX (8 * MIB)
 
@@ -120,7 +120,7 @@ static inline size_t admission_parsed_items_max(size_t memory_bytes) {
 /* The HTTP/2 window of a call. Small messages need no window update, and a larger window saves
  * round trips on high-latency links. */
 #define ADMISSION_WINDOW_BYTES_MIN (64 * KIB)
-#define ADMISSION_WINDOW_BYTES_MAX (512 * KIB)
+#define ADMISSION_WINDOW_BYTES_MAX (4 * MIB)
 #define ADMISSION_WINDOW_PART 2048
 
 static inline size_t admission_window_bytes(size_t memory_bytes) {

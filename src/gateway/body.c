@@ -7,7 +7,7 @@
 #include "gateway/request.h"
 #include "os/logger.h"
 
-/* Time limit for receiving a non-streaming body, counted from when the gateway may read it. */
+/* How far a non-streaming body may fall behind the minimal rate, once the gateway may read it. */
 #define BODY_MS_MAX 60000
 
 /* A body of this size is never refused for lack of memory. */
@@ -18,9 +18,6 @@
 
 /* Reading a request stream pauses while this many bytes are queued for the gRPC server. */
 #define PENDING_BYTES_MAX (16 * KIB)
-
-/* A sender that falls ADMISSION_STALL_MS behind this rate has stalled. */
-#define SLOWEST_BYTES_PER_MS 64
 
 static size_t bytes_max(const struct gateway__request *request) {
     return request->gateway->config.request_bytes_max / 3 * 4 + JSON_OVERHEAD_BYTES;
@@ -55,19 +52,16 @@ static void update_upload(struct gateway__request *request) {
     size_t held = held_bytes(request);
     if (!is_large(request) || (request->is_body_complete && upload->bytes == 0)) {
         admission_release(upload);
-        request->body_kept_up_at_ms = 0;
         return;
     }
     if (!gateway__reserve(request, upload, ADMISSION_HTTP_UPLOADS, expected_bytes(request)))
         return;
     if (request->is_body_complete || held > upload->bytes)
         admission_resize(upload, held);
-    if (request->is_body_complete) {
+    if (request->is_body_complete)
         admission_stop_awaiting(upload); /* the request now waits for the server, not the client */
-    } else if (request->body_kept_up_at_ms == 0) {
-        request->body_kept_up_at_ms = request->gateway->now_ms;
+    else
         admission_await_client(upload, request->gateway->now_ms);
-    }
 }
 
 void gateway__body_charge(struct gateway__request *request) {
@@ -131,12 +125,8 @@ void gateway__request_put_body(struct gateway__request *request, struct bytes da
         refuse(request, GATEWAY__TOO_MANY);
     } else {
         gateway__buffer_put(&request->body, data);
-        if (request->body_kept_up_at_ms != 0) {
-            request->body_kept_up_at_ms =
-                least(request->body_kept_up_at_ms + data.len / SLOWEST_BYTES_PER_MS,
-                      request->gateway->now_ms);
-            admission_note_progress(&request->upload_memory, request->body_kept_up_at_ms);
-        }
+        if (request->body_due_at_ms != UINT64_MAX)
+            request->body_due_at_ms += data.len / ADMISSION_BYTES_PER_MS_MIN;
         gateway__body_charge(request);
     }
 }

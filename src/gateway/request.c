@@ -128,8 +128,6 @@ void gateway__await_reader(struct gateway__request *request) {
 }
 
 void gateway__request_on_sent(struct gateway__request *request) {
-    if (request->response_memory.bytes > 0)
-        admission_note_progress(&request->response_memory, clock_ms());
     if (request->response.body.len > 0)
         return;
     admission_stop_awaiting(&request->response_memory);

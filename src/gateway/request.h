@@ -44,9 +44,8 @@ struct gateway__request {
     struct gateway__buffer query;
     struct gateway__buffer body;
     bool is_body_complete;
-    uint64_t body_due_at_ms;     /* UINT64_MAX: the body is a stream */
-    size_t announced_bytes;      /* size of the body or current stream message; 0: unknown */
-    uint64_t body_kept_up_at_ms; /* a large body met the minimum rate up to this time */
+    uint64_t body_due_at_ms; /* UINT64_MAX: the body is a stream */
+    size_t announced_bytes;  /* size of the body or current stream message; 0: unknown */
 
     /* Runs after each change, until the response is complete. */
     void (*handler)(struct gateway__request *request);

@@ -1,4 +1,5 @@
-/* Estimates the work of a write on the current state, by a bounded scan of its keys. */
+/* Estimates the work or the response of a write, by a bounded scan of its current keys. */
+#include "kv/budget.h"
 #include "kv/lease.h"
 #include "kv/range.h"
 #include "kv/txn.h"
@@ -7,9 +8,16 @@
 /* Records that a put or a delete reads and writes for one key. */
 #define CHANGE_RECORDS 8
 
+/* What the encoding adds to a returned key and value, including the header of a response. */
+#define ITEM_BYTES 128
+
 struct estimate {
     struct kv_machine *m;
-    size_t change_work; /* excludes the work of finding the keys */
+    size_t change_work;  /* excludes the work of finding the keys */
+    bool is_of_response; /* only the keys that are returned are visited, for `response_bytes` */
+    size_t response_bytes;
+    struct kv_range range; /* the one that `keys` walks; its limit counts down */
+    struct kv_walk keys;
 };
 
 static enum status add_change(void *context, struct bytes key) {
@@ -28,18 +36,29 @@ static enum status add_nothing(void *context, const struct kv_item *item) {
     return STATUS_OK;
 }
 
+static enum status add_returned(void *context, const struct kv_item *item) {
+    struct estimate *estimate = context;
+    size_t value_bytes = estimate->range.is_keys_only ? 0 : estimate->keys.value_bytes;
+    estimate->response_bytes += ITEM_BYTES + item->key.len + value_bytes;
+    return estimate->range.limit > 0 && --estimate->range.limit == 0 ? STATUS_STALE : STATUS_OK;
+}
+
 static enum status walk(struct estimate *estimate, struct kv_range range, kv_item_visit *visit) {
     struct kv_machine *m = estimate->m;
     if (range.revision > m->meta.revision) /* the revision may exist when the write is applied */
         range.revision = 0;
     int64_t revision = kv__range_revision(m, &range);
-    struct kv_walk keys = {.span = range.span,
-                           .revision = revision,
-                           .is_old = kv__walk_is_old(m, revision, m->meta.revision),
-                           .wants_values = !range.is_count_only};
-    if (kv__range_problem(m, range.revision) != KV_PROBLEM_NONE)
+    estimate->range = range;
+    estimate->keys =
+        (struct kv_walk){.span = range.span,
+                         .revision = revision,
+                         .is_old = kv__walk_is_old(m, revision, m->meta.revision),
+                         .wants_values = !range.is_count_only && !estimate->is_of_response};
+    if (kv__range_problem(m, range.revision) != KV_PROBLEM_NONE ||
+        (estimate->is_of_response && range.is_count_only))
         return STATUS_OK;
-    return kv__range_each(m, &keys, visit, estimate);
+    return kv__range_each(m, &estimate->keys, estimate->is_of_response ? add_returned : visit,
+                          estimate);
 }
 
 static struct kv_range range_of(struct kv_span span, bool wants_values) {
@@ -70,7 +89,8 @@ static enum status add_op(struct estimate *estimate, const struct kv_op *op) {
 /* Both branches count, as the compares may have another result when the transaction is applied. */
 static enum status add_txn(struct estimate *estimate, const struct kv_txn *txn) {
     enum status status = STATUS_OK;
-    for (size_t i = 0; i < txn->compare_count && status == STATUS_OK; i++) {
+    size_t compare_count = estimate->is_of_response ? 0 : txn->compare_count;
+    for (size_t i = 0; i < compare_count && status == STATUS_OK; i++) {
         const struct kv_compare *compare = &txn->compares[i];
         status = walk(estimate, range_of(compare->span, compare->target == KV_COMPARE_VALUE),
                       add_nothing);
@@ -100,6 +120,17 @@ size_t kv_machine_estimate(struct kv_machine *m, const struct kv_request *reques
     enum status status = add_request(&estimate, request);
     m->view.stop_at_work = 0;
     return status == STATUS_OK ? m->view.work - work_before + estimate.change_work : KV_WORK_LARGE;
+}
+
+size_t kv_machine_estimate_response(struct kv_machine *m, const struct kv_request *request,
+                                    size_t work_max) {
+    struct estimate estimate = {.m = m, .is_of_response = true};
+    arena_clear(&m->scratch);
+    m->view.stop_at_work = m->view.work + work_max;
+    enum status status = add_request(&estimate, request);
+    m->view.stop_at_work = 0;
+    return least(status == STATUS_OK ? estimate.response_bytes : SIZE_MAX,
+                 KV_BUDGET_RETURNED_BYTES);
 }
 
 static void count_range(void *count, const struct kv_span *span) {

@@ -76,15 +76,6 @@ static void wait_for_memory(struct readers *readers, struct read *read) {
     enqueue(readers, WAITING_READS, read);
 }
 
-static void take_granted(struct readers *readers, enum admission_class class, uint64_t now_ms) {
-    struct admission_reservation *memory;
-    while (admission_queue_first(&readers->queues[WAITING_READS]) != NULL &&
-           (memory = admission_next(readers->admission, class, now_ms)) != NULL) {
-        dequeue(readers, WAITING_READS, memory->owner);
-        enqueue(readers, GRANTED_READS, memory->owner);
-    }
-}
-
 static void read_free(struct read *read) {
     if (read->reply.call != NULL)
         rpc_large_reply_close(&read->reply);
@@ -99,6 +90,7 @@ static bool is_wanted(const struct read *read, uint64_t now_ms) {
 static void refuse(struct readers *readers, struct read *read, enum status status) {
     const struct kv_response response = {
         .status = status,
+        .is_not_applied = kv_request_is_write(read->request->request),
         .detail = status == STATUS_UNAVAILABLE ? "the server is stopping" : NULL,
     };
     if (read->is_inspection)
@@ -233,6 +225,24 @@ static struct read *choose(struct readers *readers, size_t queue, uint64_t now_m
     return NULL;
 }
 
+static void take_granted(struct readers *readers, enum admission_class class, uint64_t now_ms) {
+    struct admission_reservation *memory;
+    while (admission_queue_first(&readers->queues[WAITING_READS]) != NULL &&
+           (memory = admission_next(readers->admission, class, now_ms)) != NULL) {
+        struct read *read = memory->owner;
+        dequeue(readers, WAITING_READS, read);
+        if (kv_request_is_write(read->request->request)) {
+            uint64_t wait_ms = rpc_large_reply_resume_write(&read->reply);
+            read->request->deadline_ms = now_ms + wait_ms;
+            read->request->apply_ms =
+                wait_ms - least(wait_ms, rpc_call_commit_ms_max(read->reply.call));
+            return_to_replica(readers, read);
+        } else {
+            enqueue(readers, GRANTED_READS, read);
+        }
+    }
+}
+
 static void start_all(struct readers *readers, struct state_ref *state, uint64_t now_ms) {
     size_t misses = 0;
     take_granted(readers, ADMISSION_LISTS, now_ms);
@@ -280,25 +290,36 @@ static size_t port_work_max(void *context, struct replica_request *request, bool
     return is_busy || rpc_call_is_congested(call) ? REPLY_SMALL_BYTES_MAX : INLINE_WORK;
 }
 
-static void port_take(void *context, struct replica_request *request) {
-    struct readers *readers = context;
+static struct read *read_new(struct readers *readers, struct replica_request *request) {
     struct rpc_call *call = readers->config.call_of(request);
     struct read *read = calloc(1, sizeof *read);
-    CHECK(read != NULL || call != NULL);
-    if (read == NULL) {
-        rpc_reply(call, &(struct kv_response){.status = STATUS_NO_MEMORY});
-        return;
-    }
+    CHECK(read != NULL); /* gRPC itself ends the process when memory is gone */
     if (call != NULL)
         rpc_large_reply_init(&read->reply, call, request->is_local);
     read->request = request;
     read->is_inspection = request->request->operation == KV_INSPECT;
     read->entry.client = read->reply.client;
-    enqueue(readers, NEW_READS, read);
+    return read;
+}
+
+static void port_take(void *context, struct replica_request *request) {
+    enqueue(context, NEW_READS, read_new(context, request));
+}
+
+static bool port_reserve(void *context, struct replica_request *request, size_t bytes) {
+    struct readers *readers = context;
+    struct rpc_call *call = readers->config.call_of(request);
+    if (call == NULL || rpc_call_reserve_response(call, bytes))
+        return true;
+    struct read *read = read_new(readers, request);
+    read->reply.memory->class = ADMISSION_LISTS;
+    read->reply.needed_bytes = bytes;
+    wait_for_memory(readers, read);
+    return false;
 }
 
 struct replica_read_ports readers_ports(struct readers *readers) {
-    return (struct replica_read_ports){readers, port_work_max, port_take};
+    return (struct replica_read_ports){readers, port_work_max, port_take, port_reserve};
 }
 
 /* ---- Lifecycle ------------------------------------------------------------------------------- */

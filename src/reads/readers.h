@@ -8,6 +8,8 @@
  * A read that waits holds neither a pin nor memory. It sees the state at which it last runs, which
  * is linearizable too: that moment lies between its read index and its response.
  *
+ * A write with a large response waits for memory in the same queue, and returns to the replica.
+ *
  * An inspection (kv/inspect.h) has a small response, which the replica sends after the run.
  *
  * Every function belongs to the thread that runs the replica. */

@@ -227,6 +227,8 @@ bool replica__write_propose(struct replica *r, struct replica_request *request);
 /* write_queue.c */
 void replica__write_queue_run(struct replica *r);
 bool replica__write_queue_has_work(const struct replica *r);
+/* False: the write waits outside the replica until there is memory for its response. */
+bool replica__write_reserve_response(struct replica *r, struct replica_request *request);
 
 /* read_leases.c */
 void replica__rules_load(struct replica *r); /* a setting was applied, or another state */

@@ -63,6 +63,8 @@ struct replica_request {
     bool is_forwarded;      /* by another node: it is not forwarded again */
     bool is_local;          /* as in struct kv_response */
     bool is_in_doubt;       /* a leader that was lost may have applied it */
+    /* Of a write: the `reserve` port is not asked again. */
+    bool is_response_measured;
     /* Of a request that is forwarded: the least revision in the header of its response. */
     int64_t least_revision;
     /* Not to be forwarded before this moment, as the leader has just sent it back. 0: at once. */
@@ -310,6 +312,9 @@ struct replica_read_ports {
     size_t (*work_max)(void *context, struct replica_request *request, bool is_busy);
     /* Take over a read that needs more, and answer it from replica_pin(), now or later. */
     void (*take)(void *context, struct replica_request *request);
+    /* Reserve memory for the response to a write. False: the port has taken the request, and
+     * refuses it or posts it again with that memory. */
+    bool (*reserve)(void *context, struct replica_request *request, size_t bytes);
 };
 
 struct replica_ports {

@@ -211,15 +211,17 @@ bool replica__write_propose(struct replica *r, struct replica_request *request) 
         enlist(r, &r->pending, request);
     } else if (status == STATUS_NOT_LEADER) {
         go_to_leader(r, request);
-    } else if (status == STATUS_BUSY) {
-        enlist(r, &r->waiting, request); /* for a flush, a transfer, or until writes are open */
+    } else if (status == STATUS_BUSY || status == STATUS_OVERLOAD) {
+        enlist(r, &r->waiting, request); /* for commits, a flush, a transfer, or open writes */
     } else {
-        refuse(r, request, STATUS_OVERLOAD, "too many writes are not yet committed");
+        refuse(r, request, status, NULL);
     }
     return status == STATUS_OK;
 }
 
 static void write_request(struct replica *r, struct replica_request *request) {
+    if (!replica__write_reserve_response(r, request))
+        return;
     if (is_leader(r) && waits_for_versions(r, request->request)) {
         enlist(r, &r->waiting, request);
     } else if (is_leader(r) && kv_request_may_be_large(request->request) &&

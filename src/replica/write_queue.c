@@ -53,6 +53,19 @@ static void measure_next(struct replica *r) {
     }
 }
 
+/* After much measuring in one run, a wide range is soon taken for the largest response. */
+bool replica__write_reserve_response(struct replica *r, struct replica_request *request) {
+    const struct replica_read_ports *reads = &r->ports->reads;
+    if (!reads->reserve || request->is_response_measured || request->request->operation != KV_TXN)
+        return true;
+    request->is_response_measured = true;
+    size_t work_max = r->measuring_work < MEASURING_WORK_MAX ? KV_STEP_WORK : KV_STEP_WORK / 16;
+    uint64_t work_before = kv_machine_work(r->machine);
+    size_t bytes = kv_machine_estimate_response(r->machine, request->request, work_max);
+    r->measuring_work += kv_machine_work(r->machine) - work_before;
+    return bytes <= REPLY_SMALL_BYTES_MAX || reads->reserve(reads->context, request, bytes);
+}
+
 /* Passes the queued writes on, to be forwarded or refused like new requests. */
 static void give_up(struct replica *r, struct replica_requests *list) {
     while (!TAILQ_EMPTY(list))

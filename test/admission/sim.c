@@ -34,6 +34,14 @@ bool plant_is(const char *name) {
     return strcmp(name, planted) == 0;
 }
 
+static uint64_t read_at_ms[CLIENTS + 1];
+
+static uint64_t meter(admission_client client, enum admission_direction direction,
+                      uint64_t now_ms) {
+    (void)now_ms;
+    return direction == ADMISSION_TO_CLIENT ? read_at_ms[client] : 0;
+}
+
 struct client {
     uint64_t pause_ms; /* between two pieces of each of its responses */
     uint64_t stalls_at_ms;
@@ -44,10 +52,9 @@ struct item {
     struct admission_reservation memory;
     admission_client client;
     enum admission_class class;
-    size_t bytes;
+    size_t bytes, sent_bytes;
     uint64_t number;
     uint64_t progress_at_ms;
-    bool may_be_evicted;
 };
 
 struct world {
@@ -57,6 +64,7 @@ struct world {
     struct admission *admission;
     struct client clients[CLIENTS + 1];
     struct item items[ITEMS];
+    uint64_t short_until_ms[ADMISSION_CLASSES];
     const char *broken; /* the first rule that was */
 };
 
@@ -85,12 +93,19 @@ static bool is_borrowing(const struct world *w, enum admission_class class) {
     return held(w, class, 0) > reserve_parts * PART;
 }
 
-/* Only these items can be in the way of somebody who lacks memory of a class. */
+/* Only these classes can be in the way of somebody who lacks memory of a class. */
 static void note_shortage(struct world *w, enum admission_class class) {
-    for (struct item *item = w->items; item < w->items + ITEMS; item++)
-        if (item->state == SENDING && (item->class == class || is_borrowing(w, item->class)) &&
-            w->now_ms >= item->progress_at_ms + ADMISSION_STALL_MS)
-            item->may_be_evicted = true;
+    for (size_t i = 0; i < CLASSES; i++)
+        if (classes[i] == class || is_borrowing(w, classes[i]))
+            w->short_until_ms[classes[i]] = w->now_ms + 1000;
+}
+
+static bool may_be_evicted(const struct world *w, const struct item *item) {
+    bool is_in_the_way = false;
+    for (size_t i = 0; i < CLASSES; i++)
+        is_in_the_way |=
+            w->now_ms < w->short_until_ms[classes[i]] && held(w, classes[i], item->client) > 0;
+    return is_in_the_way && w->now_ms >= w->clients[item->client].stalls_at_ms;
 }
 
 static void check_grant(struct world *w, const struct item *item) {
@@ -119,17 +134,6 @@ static void end(struct item *item) {
     item->state = UNUSED;
 }
 
-static void respond_to_write(struct world *w, struct item *item) {
-    size_t own = held(w, ADMISSION_LISTS, item->client) + item->bytes;
-    note_shortage(w, ADMISSION_LISTS);
-    for (struct item *other = w->items; other < w->items + ITEMS; other++)
-        if (other->state == SENDING && other->class == ADMISSION_LISTS &&
-            held(w, ADMISSION_LISTS, other->client) > own)
-            other->may_be_evicted = true;
-    if (admission_reserve_by_force(&item->memory, item->bytes, w->now_ms))
-        start_sending(w, item);
-}
-
 static void arrive(struct world *w, struct item *item) {
     *item = (struct item){.client = (admission_client)(1 + below(w, CLIENTS)),
                           .class = classes[below(w, CLASSES)],
@@ -138,9 +142,7 @@ static void arrive(struct world *w, struct item *item) {
                                                  : 1 + below(w, 1 + below(w, 8 * MIB));
     admission_reservation_init(&item->memory, w->admission, item->class, item->client);
     item->memory.owner = item;
-    if (item->class == ADMISSION_LISTS && below(w, 8) == 0) {
-        respond_to_write(w, item);
-    } else if (admission_reserve(&item->memory, item->bytes, w->now_ms)) {
+    if (admission_reserve(&item->memory, item->bytes, w->now_ms)) {
         check_grant(w, item);
         start_sending(w, item);
     } else {
@@ -164,13 +166,9 @@ static void send_piece(struct world *w, struct item *item) {
     const struct client *client = &w->clients[item->client];
     if (w->now_ms >= client->stalls_at_ms || w->now_ms < item->progress_at_ms + client->pause_ms)
         return;
-    size_t bytes = least(item->bytes, MIB);
-    admission_shrink_by(&item->memory, bytes);
-    admission_note_progress(&item->memory, w->now_ms);
-    item->bytes -= bytes;
-    item->progress_at_ms = w->now_ms;
-    item->may_be_evicted = false;
-    if (item->bytes == 0)
+    item->sent_bytes += MIB; /* as in gRPC, nothing is freed before the end */
+    item->progress_at_ms = read_at_ms[item->client] = w->now_ms;
+    if (item->sent_bytes >= item->bytes)
         end(item);
 }
 
@@ -178,7 +176,7 @@ static void take_evictions(struct world *w) {
     for (struct item *item = w->items; item < w->items + ITEMS; item++) {
         if (item->state != SENDING || !admission_take_eviction(&item->memory, w->now_ms))
             continue;
-        require(w, item->may_be_evicted, "only a stalled or heavier holder in the way is evicted");
+        require(w, may_be_evicted(w, item), "only a stalled holder in the way is evicted");
         end(item);
     }
 }
@@ -210,7 +208,8 @@ static bool tick(struct world *w, bool is_busy) {
 
 static const char *run(uint64_t seed) {
     struct world w = {.random = seed, .now_ms = BUSY_MS};
-    w.admission = admission_new(ADMISSION_PARTS * PART);
+    w.admission = admission_new(ADMISSION_PARTS * PART, meter);
+    memset(read_at_ms, 0, sizeof read_at_ms);
     for (struct client *client = w.clients; client <= w.clients + CLIENTS; client++)
         *client =
             (struct client){.pause_ms = below(&w, 4) == 0 ? below(&w, ADMISSION_STALL_MS / 2) : 0,

@@ -49,7 +49,7 @@ static void init(struct gateway *gateway) {
         .config = {.request_bytes_max = KIB,
                    .read_status = read_status,
                    .print_metrics = print_metrics},
-        .admission = admission_new(512 * MIB),
+        .admission = admission_new(512 * MIB, NULL),
         .json = rpc_json_new(),
         .epoll = epoll_create1(EPOLL_CLOEXEC),
         .now_ms = 1,

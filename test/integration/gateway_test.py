@@ -11,7 +11,7 @@ import ssl
 import threading
 
 from support import expect, main, test
-from support.story import IS_INSTRUMENTED, patient, wait_until
+from support.story import IS_INSTRUMENTED, allow_files, patient, wait_until
 from support.tls import Authority
 
 
@@ -345,8 +345,13 @@ def who_hangs_up_before_it_has_said_enough_is_closed_at_once(story):
 
 @test
 def a_crowd_that_says_nothing_is_thinned_out(story):
-    server = story.server().start()
-    crowd = [dial(server) for _ in range(300)]
+    allow_files(4096)
+    server = story.server(MEMORY_MB=64).start()
+    limit = int(server.metric("phalanx_connections_limit"))
+    crowd = [dial(server) for _ in range(limit - 10)]
+    expect(post(connect(server), "/v3/kv/put", {"key": text("a")})[0] == 200)
+    expect(server.metric("phalanx_connections_closed_total") == 0, "a connection below the limit was closed")
+    crowd += [dial(server) for _ in range(54)]
     wait_until(lambda: server.metric("phalanx_connections_closed_total") >= 44, 20,
                "that the first ones are closed")
     expect(crowd[0].recv(1) == b"")

@@ -83,15 +83,14 @@ def watchers_that_stop_reading_cost_nobody_a_connection(story):
 
 @test
 def senders_that_stall_keep_nobody_waiting(story):
-    """Waiting for them would take three seconds, after which they are refused. One connection can
-    fill only its own thread's part of a class."""
+    """Waiting for them would take three seconds, after which they are refused."""
     server = story.server(MEMORY_MB=128, GRPC_THREADS=1, **STEADY).start()
     client = server.client()
     client.put("small", "v")
     connect(story, server).sendall(b"".join(map(begin_call, range(1, 400, 2))))
     wait_until(lambda: admission(server, "used_bytes", "bulk_requests") > 6 << 20, 20, "a full class")
     client.put("small", "v")
-    expect(admission(server, "refused_total", "bulk_requests") < 100)
+    expect(admission(server, "refused_total", "waiting_requests") < 100)
 
 
 @test

@@ -377,7 +377,7 @@ static struct replica_config config_of(struct sim_node *node, const struct store
                   .peers = {.context = node, .send = port_send, .message_done = port_message_done},
                   .snapshots = {.context = node, .save = port_snapshot, .install = port_install},
                   .changes = {.context = node, .done = port_change_done},
-                  .reads = {node, port_read_work_max, port_read_take},
+                  .reads = {node, port_read_work_max, port_read_take, NULL},
                   .context = node,
                   .reply = port_reply,
                   .forward = port_forward,

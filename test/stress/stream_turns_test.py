@@ -16,7 +16,7 @@ import loads
 from schema import read_methods
 from sockets import Grpc
 
-# 200 silent or stalled streams hold the gate for 2 s with short turns, and for 16 s with long ones.
+# A new client must not wait for the turns of so many silent, stalled or distant streams.
 STREAMS = 200
 FIRST_PUT_S_MAX = 10
 
@@ -96,7 +96,7 @@ def a_late_message_does_not_lengthen_the_turns_of_silent_streams(story):
 
 
 @test
-def stalled_senders_do_not_each_get_a_long_turn(story):
+def stalled_senders_do_not_hold_up_a_new_client(story):
     node = Node(story)
     message = node.put(1 << 20)
     newcomer = node.connect([node.put(1)])
@@ -107,7 +107,7 @@ def stalled_senders_do_not_each_get_a_long_turn(story):
 
 
 @test
-def distant_senders_do_not_each_get_a_long_turn(story):
+def distant_senders_do_not_hold_up_a_new_client(story):
     node = Node(story)
     message = node.put(100 * loads.KIB)
     newcomer = node.connect([node.put(1)])

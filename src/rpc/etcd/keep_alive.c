@@ -25,7 +25,8 @@ static void go_on(struct rpc__stream *stream, struct keep_alive *keep_alive) {
     else if (keep_alive->is_draining && keep_alive->renewals == 0)
         rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, rpc__etcd_api.stopping);
     else if (!keep_alive->has_heard_all && !keep_alive->is_draining &&
-             keep_alive->renewals < RENEWALS_MAX)
+             keep_alive->renewals < RENEWALS_MAX &&
+             rpc__stream_may_call(stream, keep_alive->renewals))
         rpc__stream_receive(stream);
 }
 

@@ -125,6 +125,8 @@ static void begin_requests(struct pipeline *pipeline) {
         return;
     size_t max = rpc__stream_backlog(pipeline->stream) < QUEUE_BYTES_MAX ? UNANSWERED_MAX : 0;
     for (size_t i = pipeline->unanswered; pipeline->parts != NULL && i < max; i++) {
+        if (!rpc__stream_may_call(pipeline->stream, pipeline->unanswered))
+            break;
         if (rpc__pipelined_next_request(pipeline->parts, &request)) {
             begin(pipeline, &request);
             continue;

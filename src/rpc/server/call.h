@@ -70,10 +70,11 @@ struct rpc_call {
     const struct rpc__method *method; /* the route's */
     _Atomic enum rpc__phase phase;
     bool is_counted;         /* in server->in_flight */
+    bool is_ungated;         /* in server->ungated_count */
     bool has_arrived;        /* it counts in queue->open_calls */
     admission_client client; /* the client that is charged for the call's memory */
     struct admission_reservation own_memory;
-    /* Covers a forwarded message while it awaits admission, and later a small response. */
+    /* Covers the expected response of a write, and later a small response. */
     struct admission_reservation memory;
 
     grpc_call *grpc;

@@ -14,11 +14,8 @@
 
 struct rpc__charge {
     struct admission_reservation memory; /* the creator's, until it makes the first slice */
-    bool is_of_write;
     /* Private. */
     atomic_uint refs;
-    grpc_call *grpc; /* NULL: it is not watched */
-    LIST_ENTRY(rpc__charge) link;
 };
 
 /* Returns an empty charge with one reference. The last unref frees it; unref accepts NULL. */
@@ -28,18 +25,7 @@ struct rpc__charge *rpc__charge_ref(struct rpc__charge *charge);
 void rpc__charge_unref(struct rpc__charge *charge);
 
 /* Takes `slice`, and returns one with the same bytes. When that is freed, its length goes back to
- * the ledger, and the client has made progress. */
+ * the ledger. */
 grpc_slice rpc__charge_slice(struct rpc__charge *charge, grpc_slice slice);
-
-/* The bytes are on their way on this call, which is cancelled if they are evicted. The call is
- * borrowed until one of the next two functions. */
-void rpc__charge_watch(struct rpc__charge *charge, grpc_call *grpc);
-void rpc__charge_forget(struct rpc__charge *charge);
-void rpc__charges_forget_call(const grpc_call *grpc);
-
-/* Cancels the calls whose charges were evicted. */
-void rpc__charges_cancel_evicted(void);
-/* Cancels a call whose client does not read its response. */
-void rpc__cancel_unread(grpc_call *grpc, bool is_of_write);
 
 #endif

@@ -13,10 +13,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Limit on concurrent calls per connection; the client queues further calls without an error. Their
- * windows add up to a quarter of the memory. The minimum is enough for a client with one watch for
- * each of its users: most windows are empty, and the memory guard closes a connection that fills
- * them all. */
+/* Limit on concurrent calls per connection; the client queues further calls without an error. The
+ * minimum is enough for a client with one watch for each of its users. Their windows can exceed the
+ * memory: most are empty, and otherwise the gate refuses the requests that cannot wait. */
+#define MEMORY_BYTES_PER_STREAM (2 * MIB)
 #define STREAMS_MIN ((size_t)2048)
 #define STREAMS_MAX ((size_t)16384)
 
@@ -57,7 +57,7 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
     const struct rpc_server *server = endpoint->server;
     size_t memory_bytes = server->memory_bytes;
     size_t window_bytes = admission_window_bytes(memory_bytes);
-    size_t streams = within(memory_bytes / 4 / window_bytes, STREAMS_MIN, STREAMS_MAX);
+    size_t streams = within(memory_bytes / MEMORY_BYTES_PER_STREAM, STREAMS_MIN, STREAMS_MAX);
     if (server->streams_max > 0 && server->streams_max < streams && endpoint != server->endpoints)
         streams = server->streams_max; /* not for the gateway, whose connections serve many */
     grpc_arg list[] = {
@@ -71,7 +71,7 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
         rpc__integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, endpoint->is_bulk),
         rpc__integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)window_bytes),
         /* Each connection keeps its read buffer, which would grow to 4 MiB. */
-        rpc__integer_arg(GRPC_ARG_TCP_MAX_READ_CHUNK_SIZE, (int)window_bytes),
+        rpc__integer_arg(GRPC_ARG_TCP_MAX_READ_CHUNK_SIZE, (int)least(window_bytes, 512 * KIB)),
         rpc__integer_arg(GRPC_ARG_HTTP2_WRITE_BUFFER_SIZE, TOGETHER_BYTES_MAX),
         rpc__integer_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, HANDSHAKE_MS_MAX),
         duration_arg(GRPC_ARG_KEEPALIVE_TIME_MS, config->keepalive_ms, KEEPALIVE_MS),

@@ -8,8 +8,6 @@
 #define FREE_CALLS_MAX ((size_t)1024)
 
 static void release(struct rpc_call *call) {
-    if (call->charge != NULL && call->grpc != NULL)
-        rpc__charge_forget(call->charge);
     rpc__charge_unref(call->charge);
     if (call->payload != NULL)
         grpc_byte_buffer_destroy(call->payload);
@@ -45,6 +43,8 @@ void rpc__call_finish(struct rpc_call *call) {
     rpc__call_to_phase(call, RPC__PHASE_ANSWERED, RPC__PHASE_OPEN);
     if (call->is_counted)
         atomic_fetch_sub_explicit(&server->in_flight, 1, memory_order_relaxed);
+    if (call->is_ungated)
+        atomic_fetch_sub(&server->ungated_count, 1);
     admission_release(&call->memory);
     call->is_away = true;
     if (!call->is_receiving)

@@ -143,7 +143,7 @@ static size_t allowance(const struct rpc__guard *guard) {
     size_t bytes = SUSPICIOUS_BYTES + 2 * ADMISSION_CALL_BYTES * atomic_load(&server->in_flight);
     for (enum admission_class class = 0; class < (enum admission_class)ADMISSION_CLASSES; class ++)
         if (class != ADMISSION_CALLS && class != ADMISSION_SMALL_REQUESTS &&
-            class != ADMISSION_BULK_REQUESTS && class != ADMISSION_WINDOWS)
+            class != ADMISSION_BULK_REQUESTS && class != ADMISSION_SLOW_REQUESTS)
             bytes += admission_used(server->admission, class);
     return bytes;
 }
@@ -165,15 +165,21 @@ bool rpc__guard_is_guilty(uint64_t debt_bytes, size_t unexplained_bytes, size_t 
 }
 
 /* First releases unused memory. If that is not enough, closes the connection with the most data
- * stuck in gRPC, provided that it is to blame. */
+ * stuck in gRPC, provided that it is to blame. If requests of that connection wait, the gate
+ * refuses them instead, unless memory is about to run out. */
 static void relieve(struct rpc__guard *guard, size_t unexplained_bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
     struct rpc__debtor debtor = rpc__connections_mark();
     size_t charged_bytes = admission_used_total(server->admission);
-    charged_bytes -= least(charged_bytes, admission_used(server->admission, ADMISSION_WINDOWS));
+    charged_bytes -=
+        least(charged_bytes, admission_used(server->admission, ADMISSION_SLOW_REQUESTS));
     bool is_guilty = rpc__guard_is_guilty(debtor.debt_bytes, unexplained_bytes, charged_bytes);
     (void)malloc_trim(0);
-    if (is_guilty && is_too_much(guard, memory_bytes(guard)))
+    size_t bytes = memory_bytes(guard);
+    bool is_spared =
+        bytes < server->memory_bytes / 8 * 7 &&
+        admission_refusable_count(server->admission, (admission_client)debtor.index) > 0;
+    if (is_guilty && !is_spared && is_too_much(guard, bytes))
         rpc__connection_shed(debtor.index);
 }
 
@@ -224,7 +230,6 @@ static void report_shortages(struct rpc__guard *guard) {
         return;
     guard->seen_shortages = shortages;
     guard->ticks = 0;
-    rpc__charges_cancel_evicted();
     for (unsigned i = 0; i < server->queue_count; i++)
         if (!atomic_exchange(&server->queues[i].is_shortage_posted, true))
             rpc__queue_post(&server->queues[i], &server->queues[i].shortage);

@@ -7,32 +7,18 @@
 /* How long the first permission checks wait for the node to catch up, or to give up on a leader. */
 #define FIRST_PERMIT_MS 30000
 
-/* While others fill REQUESTS_MAX, this many more are accepted from clients with few in flight. */
-#define EXTRA_REQUESTS (REQUESTS_MAX / 8)
-
-/* Whether the call may use EXTRA_REQUESTS. Lease renewals may, even from a busy follower. */
-static bool is_one_of_few(const struct rpc_call *call) {
-    return call->method->shape == RPC__BIDI_STREAM ||
-           admission_has_few_requests(call->queue->server->admission, call->client);
-}
-
-/* Count the call among those in flight, unless there are too many. */
-static bool admit(struct rpc_call *call) {
-    struct rpc_server *server = call->queue->server;
-    size_t others = atomic_fetch_add_explicit(&server->in_flight, 1, memory_order_relaxed);
-    if (others >= REQUESTS_MAX &&
-        (others >= REQUESTS_MAX + EXTRA_REQUESTS || !is_one_of_few(call))) {
-        admission_count_refusal(server->admission, ADMISSION_SMALL_REQUESTS);
-        atomic_fetch_sub_explicit(&server->in_flight, 1, memory_order_relaxed);
-        return false;
-    }
-    call->is_counted = true;
-    return true;
-}
+/* Open streams stay below this limit by waiting. It bounds the permission checks and renewals that
+ * clients leave behind when they disconnect. */
+#define UNGATED_MAX (2 * REQUESTS_MAX)
 
 bool rpc__refuse_if_crowded(struct rpc_call *call) {
-    if (admit(call))
+    struct rpc_server *server = call->queue->server;
+    atomic_fetch_add_explicit(&server->in_flight, 1, memory_order_relaxed);
+    call->is_counted = true;
+    call->is_ungated = call->grpc == NULL && !call->is_pipelined;
+    if (!call->is_ungated || atomic_fetch_add(&server->ungated_count, 1) < UNGATED_MAX)
         return false;
+    admission_count_refusal(server->admission, ADMISSION_SMALL_REQUESTS);
     rpc__call_refuse_status(call, STATUS_OVERLOAD, "too many requests are in flight");
     return true;
 }

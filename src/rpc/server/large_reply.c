@@ -81,6 +81,14 @@ bool rpc_large_reply_yields(const struct rpc_large_reply *reply, size_t running_
                                         now_ms);
 }
 
+uint64_t rpc_large_reply_resume_write(struct rpc_large_reply *reply) {
+    struct rpc_call *call = reply->call;
+    call->memory.class = reply->memory->class;
+    admission_resize(&call->memory, reply->memory->bytes);
+    return least(rpc__call_wait_ms(call),
+                 reply->deadline_at_ms - least(reply->deadline_at_ms, clock_ms()));
+}
+
 void rpc_large_reply_close(struct rpc_large_reply *reply) {
     rpc__charge_unref(reply->charge);
 }

@@ -27,6 +27,12 @@ struct rpc_large_reply {
  * should be given by rpc_reply(). */
 bool rpc_call_is_congested(const struct rpc_call *call);
 
+/* Reserves memory for the response to a write, before it is executed. False: the write must wait
+ * for ADMISSION_LISTS with a large reply, and then call rpc_large_reply_resume_write(). */
+MUST_USE bool rpc_call_reserve_response(struct rpc_call *call, size_t bytes);
+/* Passes the granted memory to the call. Returns how long the server may now work on it. */
+uint64_t rpc_large_reply_resume_write(struct rpc_large_reply *reply);
+
 /* `is_local` as in struct kv_response. Until the reply has run, rpc_reply() may still be used. */
 void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, bool is_local);
 void rpc_large_reply_close(struct rpc_large_reply *reply);

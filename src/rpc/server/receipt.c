@@ -4,9 +4,9 @@
  * may send no more than a window. So a message is asked for only when it is admitted, and clients
  * wait instead of failing.
  *
- * A sender that is slow or silent must not keep others waiting. A stream may be silent for ever, so
- * it soon stops being counted. A call first leaves the class of small requests, and is then
- * refused. */
+ * A sender that is slow or silent must not keep others waiting. Its message leaves the gate, goes
+ * on arriving in ADMISSION_SLOW_REQUESTS, and enters again once it is complete. If the sender
+ * stalls, a call is refused, and a stream, which may be idle, stops being counted. */
 #include "rpc/server/receipt.h"
 
 #include "os/clock.h"
@@ -15,9 +15,10 @@
 
 #define TICK_MS 50
 #define LATE_TICKS 2
-#define LATE_BULK_TICKS 15     /* for a message that may be large */
-#define LONG_TURN_TICKS_MAX 40 /* of all new streams together, until nobody waits */
-#define REFUSAL_TICKS (ADMISSION_STALL_MS / TICK_MS)
+#define LATE_BULK_TICKS 15 /* for a message that is predicted to be large */
+
+#define CANNOT_WAIT "too many large requests wait for memory: raise MEMORY_MB"
+#define STALLED "the message arrived too slowly while other requests were waiting"
 
 /* More than a TLS handshake and headers take, and less than a bulk message may send unasked. */
 #define BEGUN_BYTES_MIN (ADMISSION_WINDOW_BYTES_MIN / 2)
@@ -39,14 +40,42 @@ void rpc__receipt_set_timed(struct rpc__queue *queue, struct rpc__receipt *recei
     if (is_timed)
         LIST_INSERT_HEAD(&queue->receipts.timed, receipt, link);
     receipt->is_timed = is_timed;
-    receipt->ticks = 0;
+    receipt->backlog_bytes = receipt->ticks = 0;
+}
+
+static void refuse(struct rpc__queue *queue, struct rpc__receipt *receipt, const char *reason) {
+    admission_count_refusal(admission_of(queue), ADMISSION_SLOW_REQUESTS);
+    /* Its data is freed, so the memory guard must not hold that against the connection. */
+    rpc__connection_delivered(receipt->ticket.entry.client,
+                              admission_window_bytes(queue->server->memory_bytes));
+    receipt->on_refused(receipt, reason);
+    rpc__receipt_leave(queue, receipt);
+}
+
+/* Whether the socket shows that a client's first message is large. Crowds of such clients then do
+ * not delay the first small request of another. */
+static bool has_begun_bulk(const struct admission_gate *gate,
+                           const struct admission_ticket *ticket) {
+    admission_client client = ticket->entry.client;
+    return ticket->lane == ADMISSION_LANE_NEW &&
+           admission_queue_find(&gate->lanes[ADMISSION_LANE_BULK], client) == NULL &&
+           rpc__connection_undelivered_bytes(client) >= BEGUN_BYTES_MIN;
 }
 
 static void on_admit(struct rpc__job *job) {
     struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, receipts.admit);
+    struct admission_gate *gate = &queue->receipts.gate;
     struct admission_ticket *ticket;
-    while ((ticket = admission_gate_next(&queue->receipts.gate)) != NULL) {
+    while ((ticket = admission_gate_find_excess(gate)) != NULL)
+        refuse(queue, CONTAINER_OF(ticket, struct rpc__receipt, ticket), CANNOT_WAIT);
+    while ((ticket = admission_gate_next(gate)) != NULL) {
         struct rpc__receipt *receipt = CONTAINER_OF(ticket, struct rpc__receipt, ticket);
+        if (has_begun_bulk(gate, ticket)) {
+            admission_gate_demote(gate, ticket);
+            if (!admission_gate_enter(gate, ticket))
+                continue;
+        }
+        admission_release(&receipt->memory);
         receipt->waited_ms = clock_ms() - receipt->waits_since_ms;
         admission_count_wait(admission_of(queue), ticket->class, receipt->waited_ms);
         receipt->on_admitted(receipt);
@@ -74,8 +103,12 @@ static void describe(struct rpc__receipt *receipt, const struct rpc_server *serv
 
 /* False: the message has to wait for admission. */
 static bool try_to_enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket))
+    if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket)) {
+        admission_release(&receipt->memory);
         return true;
+    }
+    rpc__receipt_set_timed(queue, receipt, false);
+    admit_later(queue); /* which also refuses what cannot wait */
     receipt->waits_since_ms = clock_ms();
     start_ticking(queue);
     return false;
@@ -87,23 +120,19 @@ static void enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
 }
 
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes) {
+    receipt->ticket.is_refusable = false;
+    if (receipt->memory.bytes > 0)
+        admission_resize(&receipt->memory, bytes);
     admission_gate_arrive(&queue->receipts.gate, &receipt->ticket, bytes);
     admit_later(queue);
 }
 
 void rpc__receipt_leave(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    if (receipt->ticket.place == ADMISSION_OUTSIDE)
-        return;
+    admission_release(&receipt->memory);
     rpc__receipt_set_timed(queue, receipt, false);
     receipt->waited_ms = 0;
     admission_gate_leave(&queue->receipts.gate, &receipt->ticket);
     admit_later(queue);
-}
-
-bool rpc__receipt_may_wait(const struct rpc_call *call) {
-    struct rpc__receipt receipt = {0};
-    describe(&receipt, call->queue->server, call->route, call->client, ADMISSION_SIZE_UNKNOWN);
-    return admission_gate_may_wait(&call->queue->receipts.gate, &receipt.ticket);
 }
 
 void rpc__receipt_enter(struct rpc_call *call, size_t bytes,
@@ -160,51 +189,70 @@ void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
 
 /* ---- Slow senders ---------------------------------------------------------------------------- */
 
-/* Many new streams never send anything, so their turn is short. One that has begun a bulk message
- * keeps its turn, or the gate would ask for more messages than can wait in memory. These long turns
- * delay other new clients, so their total time is limited, and one that expires uses it up.
- * Returns whether the stream is in a long turn. */
-static bool age_stream(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+/* A call may be behind all other messages of its connection. A stream may simply be idle. */
+static bool has_stalled(const struct admission *admission, struct rpc__receipt *receipt) {
+    admission_client client = receipt->ticket.entry.client;
+    if (receipt->is_of_stream && rpc__connection_undelivered_bytes(client) < BEGUN_BYTES_MIN)
+        return true;
+    uint64_t waited_ms = (uint64_t)receipt->ticks * TICK_MS;
+    size_t bytes = REQUEST_BYTES_MAX +
+                   admission_used_by(admission, ADMISSION_BULK_REQUESTS, client) +
+                   admission_used_by(admission, ADMISSION_SLOW_REQUESTS, client);
+    if (bytes > receipt->backlog_bytes)
+        receipt->backlog_bytes = bytes;
+    uint64_t now_ms = clock_ms();
+    return admission_has_stalled(admission, client, ADMISSION_FROM_CLIENT, receipt->backlog_bytes,
+                                 now_ms - least(now_ms, waited_ms), now_ms);
+}
+
+/* Without memory outside the gate, a late message keeps its place, but never in the small class. */
+static void step_aside(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+    struct admission_ticket *ticket = &receipt->ticket;
+    if (ticket->class == ADMISSION_BULK_REQUESTS &&
+        !admission_has_room(admission_of(queue), ADMISSION_SLOW_REQUESTS, ADMISSION_EXPECTED_BYTES))
+        return;
+    admission_reservation_init(&receipt->memory, admission_of(queue), ADMISSION_SLOW_REQUESTS,
+                               ticket->entry.client);
+    admission_resize(&receipt->memory, ADMISSION_EXPECTED_BYTES);
+    admission_gate_demote(&queue->receipts.gate, ticket);
+}
+
+static void age(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+    struct admission *admission = admission_of(queue);
     const struct admission_ticket *ticket = &receipt->ticket;
-    bool is_bulk = ticket->lane == ADMISSION_LANE_BULK;
-    if (++receipt->ticks < (is_bulk ? LATE_BULK_TICKS : LATE_TICKS))
-        return false;
-    if (!is_bulk && queue->receipts.long_turn_ticks < LONG_TURN_TICKS_MAX &&
-        rpc__connection_undelivered_bytes(ticket->entry.client) >= BEGUN_BYTES_MIN) {
-        if (receipt->ticks < LATE_BULK_TICKS)
-            return true;
-        queue->receipts.long_turn_ticks = LONG_TURN_TICKS_MAX;
+    if (++receipt->ticks < (ticket->lane == ADMISSION_LANE_BULK ? LATE_BULK_TICKS : LATE_TICKS))
+        return;
+    if (ticket->message_bytes != ADMISSION_SIZE_UNKNOWN) { /* the stream's owner still has it */
+        if (ticket->class == ADMISSION_SMALL_REQUESTS ||
+            admission_has_room(admission, ADMISSION_ARRIVED, 0))
+            rpc__receipt_leave(queue, receipt);
+        else
+            admission_relieve(admission, ADMISSION_ARRIVED, ticket->message_bytes, clock_ms());
+    } else if (has_stalled(admission, receipt)) {
+        if (receipt->is_of_stream)
+            rpc__receipt_leave(queue, receipt);
+        else
+            refuse(queue, receipt, STALLED);
+    } else if (ticket->place == ADMISSION_ADMITTED) {
+        step_aside(queue, receipt);
+    } else if (ticket->is_refusable && admission_is_memory_low(admission) &&
+               !admission_has_room(admission, ADMISSION_SLOW_REQUESTS, 0)) {
+        refuse(queue, receipt, CANNOT_WAIT);
     }
-    rpc__receipt_leave(queue, receipt);
-    return false;
 }
 
-static void age_call(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    unsigned late_ticks = receipt->ticket.lane == ADMISSION_LANE_NEW ? LATE_BULK_TICKS : LATE_TICKS;
-    if (++receipt->ticks == late_ticks && receipt->ticket.class == ADMISSION_SMALL_REQUESTS)
-        admission_gate_demote(&queue->receipts.gate, &receipt->ticket);
-    if (receipt->ticks == REFUSAL_TICKS)
-        receipt->on_stalled(receipt);
-}
-
+/* A call at the gate ages only while others wait. */
 static void on_tick(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, receipts.tick);
     bool has_waiting = admission_gate_has_waiting(&queue->receipts.gate);
-    bool has_streams = false;
-    bool has_long_turn = false;
     struct rpc__receipt *next = LIST_FIRST(&queue->receipts.timed);
     while (next != NULL) {
         struct rpc__receipt *receipt = next;
         next = LIST_NEXT(receipt, link);
-        has_streams = has_streams || receipt->on_stalled == NULL;
-        if (receipt->on_stalled == NULL)
-            has_long_turn |= age_stream(queue, receipt);
-        else if (has_waiting)
-            age_call(queue, receipt);
+        if (has_waiting || receipt->is_of_stream || receipt->memory.bytes > 0)
+            age(queue, receipt);
     }
-    queue->receipts.long_turn_ticks =
-        has_waiting ? queue->receipts.long_turn_ticks + has_long_turn : 0;
-    if (has_waiting || has_streams)
+    if (has_waiting || !LIST_EMPTY(&queue->receipts.timed))
         start_ticking(queue);
     admit_later(queue);
 }

@@ -16,8 +16,12 @@ struct rpc__receipt {
     uint64_t waited_ms;            /* once it is admitted */
     LIST_ENTRY(rpc__receipt) link; /* while it is timed */
     bool is_timed;                 /* it holds memory for a sender that may be slow */
-    /* Called if the sender stalls while others wait. NULL for streams, which may be idle. */
-    void (*on_stalled)(struct rpc__receipt *receipt);
+    bool is_of_stream;             /* its sender may be idle */
+    /* Ends the call or stream, whose message cannot wait or has stalled. */
+    void (*on_refused)(struct rpc__receipt *receipt, const char *reason);
+    /* For a message that takes memory outside the gate, until it is admitted. */
+    struct admission_reservation memory;
+    size_t backlog_bytes; /* the most that its connection has had to send while it is timed */
     unsigned ticks;
 };
 
@@ -33,14 +37,11 @@ struct rpc__receipts {
     LIST_HEAD(, rpc__receipt) timed;
     struct rpc__timer tick;
     struct rpc__job admit;
-    bool is_admitting;        /* `admit` is due or running */
-    unsigned long_turn_ticks; /* used by the long turns of new streams; 0 once nobody waits */
+    bool is_admitting; /* `admit` is due or running */
     struct admission_gate gate;
 };
 
 void rpc__receipts_init(struct rpc__queue *queue);
-/* False: a new call must be refused, because its message would wait in memory that is not free. */
-bool rpc__receipt_may_wait(const struct rpc_call *call);
 /* Requests admission for a call's message; `bytes` may be ADMISSION_SIZE_UNKNOWN. `on_admitted`
  * runs at once or later. */
 void rpc__receipt_enter(struct rpc_call *call, size_t bytes,

@@ -8,17 +8,18 @@
 #include "rpc/server/use.h"
 #include "rpc/transport/connections.h"
 
-/* Refuses a call whose message has stalled. The response also ends the pending receive, and the
- * call is recycled once both have completed. */
-static void give_up(struct rpc__receipt *receipt) {
+/* The response also ends a pending receive, and the call is recycled once both have completed. */
+static void give_up(struct rpc__receipt *receipt, const char *reason) {
     struct rpc_call *call = CONTAINER_OF(receipt, struct rpc_call, receipt);
-    if (rpc__call_is_json(call)) /* the gateway has all of it, so the delay is the server's */
-        return;
-    admission_count_refusal(call->queue->server->admission, ADMISSION_BULK_REQUESTS);
     call->is_given_up = true;
     rpc__use_begin(call);
-    rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED,
-                     "the message arrived too slowly while other requests were waiting");
+    rpc__call_refuse_status(call, STATUS_OVERLOAD, reason);
+}
+
+static void begin(struct rpc__receipt *receipt) {
+    struct rpc_call *call = CONTAINER_OF(receipt, struct rpc_call, receipt);
+    rpc__use_begin(call);
+    rpc__call_begin(call);
 }
 
 static void on_message(struct rpc__event *event, bool is_ok) {
@@ -31,19 +32,23 @@ static void on_message(struct rpc__event *event, bool is_ok) {
     call->message_bytes = call->payload != NULL ? grpc_byte_buffer_length(call->payload) : 0;
     rpc__receipt_set_timed(call->queue, &call->receipt, false);
     rpc__receipt_arrive(call->queue, &call->receipt, call->message_bytes);
-    rpc__use_begin(call);
     if (call->payload == NULL) { /* e.g. a reset stream: its traffic counts as undelivered */
+        rpc__use_begin(call);
         rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");
         return;
     }
     rpc__connection_delivered(call->receipt.ticket.entry.client, call->message_bytes);
-    rpc__call_begin(call);
+    if (call->receipt.ticket.place == ADMISSION_ADMITTED)
+        begin(&call->receipt);
+    else
+        rpc__receipt_enter(call, call->message_bytes, begin);
 }
 
 static void start_receiving(struct rpc__receipt *receipt) {
     struct rpc_call *call = CONTAINER_OF(receipt, struct rpc_call, receipt);
     grpc_op op = {.op = GRPC_OP_RECV_MESSAGE, .data.recv_message.recv_message = &call->payload};
-    rpc__receipt_set_timed(call->queue, receipt, true);
+    /* The gateway has all of a JSON request, so any delay is the server's. */
+    rpc__receipt_set_timed(call->queue, receipt, !rpc__call_is_json(call));
     call->is_receiving = true;
     call->received.run = on_message;
     rpc__batch_start(call->grpc, &op, 1, &call->received);
@@ -62,29 +67,21 @@ static bool reserve_call(struct rpc_call *call) {
     return is_admitted;
 }
 
-static void refuse(struct rpc_call *call, enum admission_class class, const char *detail) {
-    rpc__use_begin(call);
-    admission_count_refusal(call->queue->server->admission, class);
-    rpc__call_refuse_status(call, STATUS_OVERLOAD, detail);
-}
-
 void rpc__receive(struct rpc_call *call) {
-    call->receipt.on_stalled = give_up;
+    call->receipt.on_refused = give_up;
+    call->receipt.ticket.is_refusable = call->method->access != RPC__FOR_NODES;
     if (!reserve_call(call)) {
-        refuse(call, ADMISSION_CALLS, "too many calls are open: raise MEMORY_MB");
-    } else if (call->method->access != RPC__FOR_NODES && !rpc__receipt_may_wait(call)) {
-        refuse(call, ADMISSION_WINDOWS, "too many large requests wait for memory: raise MEMORY_MB");
+        admission_count_refusal(call->queue->server->admission, ADMISSION_CALLS);
+        give_up(&call->receipt, "too many calls are open: raise MEMORY_MB");
     } else if (rpc__method_has_body(call->method)) {
         rpc__receipt_enter(call, ADMISSION_SIZE_UNKNOWN, start_receiving);
     } else {
-        rpc__use_begin(call);
-        rpc__call_begin(call);
+        begin(&call->receipt);
     }
 }
 
 static void begin_forwarded(struct rpc__receipt *receipt) {
     struct rpc_call *call = CONTAINER_OF(receipt, struct rpc_call, receipt);
-    admission_release(&call->memory);
     call->begun = gpr_now(GPR_CLOCK_MONOTONIC);
     call->on_admitted(call);
 }
@@ -93,10 +90,10 @@ static void begin_forwarded(struct rpc__receipt *receipt) {
 bool rpc__receive_forwarded(struct rpc_call *call, rpc__handler *on_admitted) {
     struct admission *admission = call->queue->server->admission;
     size_t bytes = call->message_bytes;
-    admission_reservation_init(&call->memory, admission, ADMISSION_FORWARDED, call->client);
+    admission_reservation_init(&call->receipt.memory, admission, ADMISSION_FORWARDED, call->client);
     if (bytes <= ADMISSION_SMALL_BYTES_MAX) {
-        admission_resize(&call->memory, bytes);
-    } else if (!admission_reserve(&call->memory, bytes, clock_ms())) {
+        admission_resize(&call->receipt.memory, bytes);
+    } else if (!admission_reserve(&call->receipt.memory, bytes, clock_ms())) {
         admission_count_refusal(admission, ADMISSION_FORWARDED);
         return false;
     }

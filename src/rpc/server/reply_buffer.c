@@ -50,21 +50,13 @@ void rpc__reply_buffer_free(struct rpc__reply_buffer *buffer) {
     *buffer = (struct rpc__reply_buffer){0};
 }
 
-static grpc_slice slice_of(const struct rpc__reply_buffer *buffer, uint8_t *data, size_t len) {
-    return rpc__charge_slice(buffer->charge, buffer->is_mapped
-                                                 ? grpc_slice_new_with_len(data, len, unmap)
-                                                 : grpc_slice_new(data, len, free));
-}
-
-grpc_slice rpc__reply_buffer_take(struct rpc__reply_buffer *buffer, grpc_slice_buffer *leading) {
+grpc_slice rpc__reply_buffer_take(struct rpc__reply_buffer *buffer) {
     uint8_t *data = buffer->writer.data;
     size_t len = buffer->writer.len;
     CHECK(len == buffer->writer.capacity);
-    for (; leading != NULL && buffer->is_mapped && len > PIECE_BYTES; len -= PIECE_BYTES) {
-        grpc_slice_buffer_add(leading, slice_of(buffer, data, PIECE_BYTES));
-        data += PIECE_BYTES;
-    }
-    grpc_slice last = slice_of(buffer, data, len);
+    grpc_slice slice = buffer->is_mapped ? grpc_slice_new_with_len(data, len, unmap)
+                                         : grpc_slice_new(data, len, free);
+    slice = rpc__charge_slice(buffer->charge, slice);
     *buffer = (struct rpc__reply_buffer){0};
-    return last;
+    return slice;
 }

@@ -1,5 +1,4 @@
-/* The buffer of a large response. Its memory returns to the system and to the ledger piece by
- * piece, as gRPC sends it. */
+/* The buffer of a large response. Its memory is freed once gRPC has sent all of it. */
 #ifndef PHALANX_RPC_SERVER_REPLY_BUFFER_H
 #define PHALANX_RPC_SERVER_REPLY_BUFFER_H
 
@@ -16,8 +15,7 @@ struct rpc__reply_buffer {
 struct rpc__reply_buffer rpc__reply_buffer_new(struct rpc__charge *charge, size_t bytes);
 void rpc__reply_buffer_free(struct rpc__reply_buffer *buffer);
 
-/* Turns a full buffer into charged slices. Returns the last, and adds the others to `leading`. If
- * that is NULL, there is only one. */
-grpc_slice rpc__reply_buffer_take(struct rpc__reply_buffer *buffer, grpc_slice_buffer *leading);
+/* Turns a full buffer into a charged slice. */
+grpc_slice rpc__reply_buffer_take(struct rpc__reply_buffer *buffer);
 
 #endif

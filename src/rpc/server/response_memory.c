@@ -34,29 +34,45 @@ bool rpc__is_large_write(const struct rpc_call *call, size_t bytes) {
 void rpc__answer_take_buffer(struct rpc_call *call, struct rpc__answer *answer,
                              struct rpc__reply_buffer *buffer) {
     answer->charge = call->charge = rpc__charge_ref(buffer->charge);
-    answer->body =
-        rpc__reply_buffer_take(buffer,
-                               call->grpc != NULL ? &call->reply.data.raw.slice_buffer : NULL);
+    answer->body = rpc__reply_buffer_take(buffer);
 }
 
-/* The write has taken effect and its results are only borrowed, so its response cannot wait for
- * memory as that of a read does. */
+bool rpc_call_reserve_response(struct rpc_call *call, size_t bytes) {
+    bool is_large = rpc__is_large_write(call, bytes);
+    admission_reservation_init(&call->memory, call->queue->server->admission,
+                               is_large ? ADMISSION_LISTS : ADMISSION_RESPONSES, call->client);
+    return admission_reserve(&call->memory, bytes, clock_ms());
+}
+
+/* The write has taken effect and its results are only borrowed, so its response cannot wait. It
+ * exceeds its reservation if other writes have enlarged its keys meanwhile, and may then fill the
+ * pool. Account 0 holds the copies of such responses that wait on links to other nodes. */
+static bool may_keep(const struct rpc_call *call, size_t bytes) {
+    const struct rpc_server *server = call->queue->server;
+    size_t used_bytes = admission_used(server->admission, ADMISSION_LISTS) +
+                        admission_used_by(server->admission, ADMISSION_RESPONSES, 0);
+    size_t more_bytes = bytes - least(bytes, call->memory.bytes);
+    return more_bytes == 0 || used_bytes <= call->memory.bytes ||
+           used_bytes + more_bytes <= admission_parts(server->memory_bytes, ADMISSION_POOL_PARTS);
+}
+
 static void charge_large_write(struct rpc_call *call, struct rpc__answer *answer, size_t bytes) {
-    struct rpc__charge *charge =
-        rpc__charge_new(call->queue->server->admission, ADMISSION_LISTS, call->client);
+    struct admission *admission = call->queue->server->admission;
+    struct rpc__charge *charge = rpc__charge_new(admission, ADMISSION_LISTS, call->client);
     struct rpc__reply_buffer buffer = {0};
     const grpc_slice head = answer->body;
-    charge->is_of_write = true;
-    bool is_reserved = admission_reserve_by_force(&charge->memory, bytes, clock_ms());
-    rpc__charges_cancel_evicted();
-    if (is_reserved)
+    if (may_keep(call, bytes)) {
+        admission_resize(&charge->memory, bytes);
         buffer = rpc__reply_buffer_new(charge, bytes);
+    }
+    admission_release(&call->memory);
     if (buffer.writer.data != NULL) {
         wire_put(&buffer.writer, GRPC_SLICE_START_PTR(head), GRPC_SLICE_LENGTH(head));
         if (answer->results != NULL)
             call->method->appender->put_results(&buffer.writer, answer->results);
         rpc__answer_take_buffer(call, answer, &buffer);
     } else {
+        admission_count_refusal(admission, ADMISSION_LISTS);
         *answer =
             (struct rpc__answer){.code = GRPC_STATUS_ABORTED, .detail = RPC__RESPONSE_DROPPED};
     }
@@ -67,6 +83,7 @@ static void charge_large_write(struct rpc_call *call, struct rpc__answer *answer
 /* Only a response that is not small, to a request that has changed nothing, can be refused. */
 static void charge_encoded(struct rpc_call *call, struct rpc__answer *answer, size_t bytes) {
     struct admission *admission = call->queue->server->admission;
+    admission_release(&call->memory);
     admission_reservation_init(&call->memory, admission, ADMISSION_RESPONSES, call->client);
     if (bytes <= REPLY_SMALL_BYTES_MAX || rpc__call_may_have_changed(call))
         admission_resize(&call->memory, bytes);

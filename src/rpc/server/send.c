@@ -12,6 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define STALLED "the client receives this response too slowly, and others need its memory"
+
 /* ---- Trailers -------------------------------------------------------------------------------- */
 
 static grpc_metadata applied_metadata(const struct rpc__answer *answer) {
@@ -58,7 +60,7 @@ void rpc__ending_close(struct rpc__ending *ending) {
 
 static void on_away(struct rpc__event *event, bool is_ok) {
     struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, event);
-    if (is_ok && !call->cancelled && call->own_memory.awaits_client)
+    if (is_ok && !call->cancelled && call->charge != NULL)
         admission_note_progress(&call->own_memory, clock_ms());
     LIST_REMOVE(call, place);
     rpc__call_finish(call);
@@ -89,18 +91,12 @@ static void release_request(struct rpc_call *call) {
     call->has_request = false;
 }
 
-/* The response to a JSON request may queue in the gateway, which evicts stalled clients itself. */
-static void watch_for_stall(struct rpc_call *call) {
-    grpc_call *grpc = call->origin != NULL ? call->origin->grpc : call->grpc;
-    if (call->charge != NULL && grpc != NULL && !rpc__call_is_json(call))
-        rpc__charge_watch(call->charge, grpc);
-}
-
 /* All in one batch. */
 static void send_now(struct rpc_call *call) {
     const struct rpc__answer *answer = &call->answer;
     rpc__use_end(call, answer);
-    watch_for_stall(call);
+    if (call->charge != NULL)
+        admission_await_client(&call->own_memory, clock_ms());
     if (call->on_answer != NULL) {
         call->on_answer(call->asker, answer);
         rpc__call_finish(call);
@@ -123,19 +119,18 @@ static void send_now(struct rpc_call *call) {
     release_request(call);
 }
 
-/* As for a stream, the wait for the client begins with the first shortage that finds it sending.
- * A large response is watched through its charge. */
+/* For a small response, the wait for the client begins with the first shortage. The response to a
+ * JSON request may queue in the gateway, which evicts stalled clients itself. */
 void rpc__calls_cancel_evicted(struct rpc__queue *queue, uint64_t now_ms) {
     struct rpc_call *call;
     LIST_FOREACH (call, &queue->sending, place) {
-        if (call->charge != NULL || rpc__call_is_json(call))
-            continue;
         admission_await_client(&call->own_memory, now_ms);
-        if (call->memory.bytes > REPLY_SMALL_BYTES_MAX)
-            admission_await_client(&call->memory, now_ms);
-        if (admission_take_eviction(&call->own_memory, now_ms) ||
-            admission_take_eviction(&call->memory, now_ms))
-            rpc__cancel_unread(call->grpc, call->is_write);
+        if (rpc__call_is_json(call) || !admission_take_eviction(&call->own_memory, now_ms))
+            continue;
+        grpc_status_code code =
+            call->is_write ? GRPC_STATUS_ABORTED : GRPC_STATUS_RESOURCE_EXHAUSTED;
+        const char *detail = call->is_write ? RPC__RESPONSE_DROPPED : STALLED;
+        (void)grpc_call_cancel_with_status(call->grpc, code, detail, NULL); /* it may have ended */
     }
 }
 

@@ -60,7 +60,7 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     pthread_mutex_init(&server->stop_lock, NULL);
     pthread_cond_init(&server->stop_changed, NULL);
     rpc__load_init(&server->load);
-    server->admission = admission_new(server->memory_bytes);
+    server->admission = admission_new(server->memory_bytes, rpc__connection_progress_at_ms);
     admission_reservation_init(&server->lease_memory, server->admission, ADMISSION_LEASES, 0);
 }
 

@@ -145,8 +145,8 @@ struct rpc__error rpc__plain_error_of(const struct rpc__method *method, enum sta
                                       enum kv_problem problem, const char *detail);
 extern const struct rpc__api rpc__plain_api;
 
-/* Counts the call as in flight, or refuses it with RESOURCE_EXHAUSTED if there are too many. False:
- * the call may proceed. */
+/* Counts the call as in flight. True: it has not passed the gate, and is refused with
+ * RESOURCE_EXHAUSTED because there are too many such calls. */
 bool rpc__refuse_if_crowded(struct rpc_call *call);
 
 /* Decodes a request and hands it to the state machine. */

@@ -175,7 +175,8 @@ struct rpc_server {
     struct rpc__route routes[NODE_METHODS_MAX]; /* the first is that of unknown paths */
     size_t route_count;
 
-    atomic_size_t in_flight; /* KV requests in flight; at most REQUESTS_MAX + EXTRA_REQUESTS */
+    atomic_size_t in_flight;     /* KV requests in flight */
+    atomic_size_t ungated_count; /* those of them that have not passed a gate */
     struct admission *admission;
     struct admission_reservation lease_memory;
     atomic_size_t streams; /* open streams (stream.h) */

@@ -136,7 +136,6 @@ static void come_down(struct rpc__stream *stream) {
         rpc__clients_close_stream(server->load.clients, stream->row, stream->watch_count);
     admission_release(&stream->own_memory);
     admission_release(&stream->body_memory);
-    rpc__charges_forget_call(stream->grpc);
     stream->origin.grpc = NULL;
     LIST_REMOVE(stream, place);
     stream->kind->on_over(stream);
@@ -228,6 +227,13 @@ static void on_turn(struct rpc__turn *turn) {
     stream->is_handled = true;
     rpc__stream_admitted(stream);
     go_on(stream);
+}
+
+/* This happens only before the first message, so nothing is lost, and clients open another. */
+static void on_refused(struct rpc__receipt *receipt, const char *reason) {
+    struct rpc__stream *stream = CONTAINER_OF(receipt, struct rpc__stream, turn.receipt);
+    rpc__stream_stop_receiving(stream);
+    rpc__stream_cancel(stream, GRPC_STATUS_UNAVAILABLE, reason);
 }
 
 static void on_received(struct rpc__event *event, bool is_ok) {
@@ -348,6 +354,9 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     stream->closed.run = on_closed;
     stream->turn.queue = queue;
     stream->turn.run = on_turn;
+    stream->turn.receipt = (struct rpc__receipt){.ticket.is_refusable = true,
+                                                 .is_of_stream = true,
+                                                 .on_refused = on_refused};
     stream->job.run = on_job;
     STAILQ_INIT(&stream->out);
     CHECK(pthread_mutex_init(&stream->lock, NULL) == 0);

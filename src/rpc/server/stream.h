@@ -106,6 +106,9 @@ void rpc__stream_receive(struct rpc__stream *stream);
  * Its requests should be refused. In handlers. */
 bool rpc__stream_is_over_limit(const struct rpc__stream *stream);
 
+/* False: the server is busy, so the next call must wait for one of the stream's `unanswered`. */
+bool rpc__stream_may_call(const struct rpc__stream *stream, size_t unanswered);
+
 /* The owner keeps `bytes` of the last message until the client reads; 0: no longer. The stream can
  * be evicted for them. On its thread, before on_over(), and while no message is asked for. */
 void rpc__stream_hold_message(struct rpc__stream *stream, size_t bytes);

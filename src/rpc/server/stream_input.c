@@ -16,6 +16,12 @@ bool rpc__stream_is_over_limit(const struct rpc__stream *stream) {
     return stream->is_over_limit;
 }
 
+/* The eighth beyond REQUESTS_MAX keeps busy streams from starving the others. */
+bool rpc__stream_may_call(const struct rpc__stream *stream, size_t unanswered) {
+    return stream->server->in_flight < REQUESTS_MAX ||
+           unanswered * stream->server->streams <= REQUESTS_MAX / 8;
+}
+
 void rpc__stream_hold_message(struct rpc__stream *stream, size_t bytes) {
     if (bytes == 0)
         admission_release(&stream->body_memory);
@@ -53,11 +59,6 @@ static void drop_body(struct rpc__stream *stream) {
     stream->body = NULL;
 }
 
-static void stop_waiting(struct rpc__stream *stream) {
-    stream->is_receiving = false;
-    admission_release(&stream->body_memory);
-}
-
 /* A stream that was silent has lost its place at the gate, so a bulk message waits for another. */
 static void handle_message(struct rpc__stream *stream) {
     struct rpc__receipt *receipt = &stream->turn.receipt;
@@ -72,16 +73,16 @@ static void handle_message(struct rpc__stream *stream) {
     bool has_place = bytes <= ADMISSION_SMALL_BYTES_MAX ||
                      receipt->ticket.place == ADMISSION_ADMITTED ||
                      stream->route->method->access == RPC__FOR_NODES;
-    stream->is_over_limit =
-        !has_place && !admission_reserve(&stream->body_memory, bytes, clock_ms());
+    if (receipt->memory.bytes == 0)
+        admission_reservation_init(&receipt->memory, stream->admission, ADMISSION_ARRIVED,
+                                   stream->client);
+    stream->is_over_limit = !has_place && !admission_reserve(&receipt->memory, bytes, clock_ms());
     if (stream->is_over_limit)
         admission_count_refusal(stream->admission, ADMISSION_ARRIVED);
-    if (has_place || stream->is_over_limit || rpc__turn_take_again(&stream->turn)) {
-        admission_release(&stream->body_memory);
+    if (has_place || stream->is_over_limit || rpc__turn_take_again(&stream->turn))
         deliver(stream);
-    } else {
+    else
         stream->is_receiving = true;
-    }
 }
 
 static void handle_half_close(struct rpc__stream *stream) {
@@ -103,7 +104,7 @@ void rpc__stream_received(struct rpc__stream *stream, bool is_ok) {
 }
 
 void rpc__stream_admitted(struct rpc__stream *stream) {
-    stop_waiting(stream);
+    stream->is_receiving = false;
     if (rpc__stream_is_ending(stream))
         drop_body(stream);
     else
@@ -112,7 +113,7 @@ void rpc__stream_admitted(struct rpc__stream *stream) {
 
 void rpc__stream_stop_receiving(struct rpc__stream *stream) {
     if (stream->turn.receipt.ticket.place == ADMISSION_WAITING) {
-        stop_waiting(stream);
+        stream->is_receiving = false;
         drop_body(stream);
     }
     rpc__receipt_leave(stream->queue, &stream->turn.receipt);

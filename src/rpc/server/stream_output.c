@@ -9,9 +9,6 @@
 #include <grpc/byte_buffer.h>
 #include <stdlib.h>
 
-/* Progress within a message is not visible, so a client gets a millisecond for so many bytes. */
-#define SLOWEST_BYTES_PER_MS KIB
-
 /* The client works on the first messages of a backlog while the others are being sent. */
 #define HELD_COUNT_MAX 24
 
@@ -269,30 +266,22 @@ void rpc__stream_sent(struct rpc__stream *stream) {
     give_back(stream, stream->sending_bytes, stream->sending_shared_bytes);
     admission_stop_awaiting(&stream->out_memory);
     admission_stop_awaiting(&stream->events_memory);
-    admission_stop_awaiting(&stream->body_memory);
     pthread_mutex_unlock(&stream->lock);
     stream->sending_bytes = stream->sending_shared_bytes = 0;
 }
 
 /* ---- Shortages ------------------------------------------------------------------------------- */
 
-/* With the lock. Timing each message would slow down every stream, so the wait for the client
- * begins with the first shortage that finds it sending. */
-static bool is_evicted(struct rpc__stream *stream, struct admission_reservation *memory,
-                       size_t held_bytes, uint64_t now_ms) {
-    if (held_bytes <= ADMISSION_STREAM_BYTES || !stream->is_sending || stream->is_cancelling)
-        return false;
-    admission_await_client(memory, now_ms + stream->sending_bytes / SLOWEST_BYTES_PER_MS);
-    return admission_take_eviction(memory, now_ms);
-}
-
-/* Clients open another stream, and a watch resumes after its last event. */
+/* Timing each message would slow down every stream, so the wait for the client begins with the
+ * first shortage that finds it sending. Clients open another stream, and a watch resumes. */
 void rpc__stream_cancel_if_evicted(struct rpc__stream *stream, uint64_t now_ms) {
     pthread_mutex_lock(&stream->lock);
-    size_t held_bytes = stream->out_bytes;
-    bool is_to_end = is_evicted(stream, &stream->out_memory, stream->out_memory.bytes, now_ms) ||
-                     is_evicted(stream, &stream->body_memory, stream->body_memory.bytes, now_ms) ||
-                     is_evicted(stream, &stream->events_memory, stream->out_shared_bytes, now_ms);
+    size_t held_bytes = stream->out_bytes + stream->body_memory.bytes;
+    struct admission_reservation *memory =
+        stream->out_shared_bytes > 0 ? &stream->events_memory : &stream->out_memory;
+    if (held_bytes > ADMISSION_STREAM_BYTES && stream->is_sending && !stream->is_cancelling)
+        admission_await_client(memory, now_ms);
+    bool is_to_end = admission_take_eviction(memory, now_ms);
     pthread_mutex_unlock(&stream->lock);
     if (!is_to_end)
         return;

@@ -58,6 +58,8 @@ static struct connection {
     _Atomic uint64_t remote;          /* a hash of the other end's address and port */
     _Atomic uint64_t hello;           /* a hash of its ClientHello's random value; 0: none */
     atomic_bool is_aliased; /* messages count for a newer connection from the same address */
+    /* By admission_direction: the socket's total at its last progress, and when that was. */
+    _Atomic uint64_t progress_bytes[2], progress_at_ms[2];
     /* Guard thread only: the socket at the last mark, its traffic and allowance, and its debt. */
     uint64_t marked_cookie;
     uint64_t received_bytes;
@@ -309,6 +311,21 @@ admission_client rpc__connection_client(int fd) {
     return (admission_client)(cookie * ADMISSION_ACCOUNTS + (size_t)fd);
 }
 
+/* If the descriptor has been reused, the client's calls are ending anyway. */
+uint64_t rpc__connection_progress_at_ms(admission_client client, enum admission_direction direction,
+                                        uint64_t now_ms) {
+    struct connection *connection = &connections[admission_account(client)];
+    struct tcp_info info = info_of((int)admission_account(client));
+    bool is_sent = direction == ADMISSION_TO_CLIENT;
+    uint64_t bytes = is_sent ? info.tcpi_bytes_acked : info.tcpi_bytes_received;
+    uint64_t silent_ms = is_sent ? info.tcpi_last_data_sent : info.tcpi_last_data_recv;
+    if (bytes >= connection->progress_bytes[direction] + ADMISSION_PROGRESS_BYTES) {
+        connection->progress_at_ms[direction] = now_ms - least(now_ms, silent_ms);
+        connection->progress_bytes[direction] = bytes;
+    }
+    return info.tcpi_bytes_received > 0 ? connection->progress_at_ms[direction] : NODE_UNKNOWN;
+}
+
 /* ---- Who has the most data stuck in gRPC ----------------------------------------------------- */
 
 void rpc__connection_delivered(admission_client client, size_t bytes) {
@@ -525,6 +542,8 @@ bool rpc__connection_enter(const void *owner, int fd) {
         return false;
     }
     atomic_store(&connections[index].explained_bytes, 0);
+    for (size_t i = ADMISSION_FROM_CLIENT; i <= ADMISSION_TO_CLIENT; i++)
+        connections[index].progress_bytes[i] = connections[index].progress_at_ms[i] = 0;
     atomic_store(&connections[index].hello, 0);
     atomic_store(&connections[index].owner, owner);
     atomic_store(&connections[index].cookie, cookie_of(fd));

@@ -18,6 +18,8 @@ MUST_USE bool rpc__connection_admit(struct admission *admission, int fd, bool ha
 void rpc__connections_sweep(void);
 /* The client on a descriptor; 0 for -1. */
 admission_client rpc__connection_client(int fd);
+/* Measures the progress of a client at its TCP socket. */
+admission_meter rpc__connection_progress_at_ms;
 /* A message of this client has reached the server. */
 void rpc__connection_delivered(admission_client client, size_t bytes);
 /* The traffic of this client that its delivered messages do not account for. The estimate is low

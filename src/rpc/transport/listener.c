@@ -35,10 +35,6 @@
 /* When even a refusal needs a descriptor more. */
 #define RETRY_MS 10
 
-/* Of those that have not said enough yet. Whoever speaks does so at once, so a crowd of them is no
- * crowd of clients. */
-#define NEWCOMERS_MAX ((size_t)256)
-
 /* A connection that has not said enough yet. */
 struct newcomer {
     TAILQ_ENTRY(newcomer) link; /* the longest here comes first */
@@ -250,7 +246,9 @@ static void welcome(struct rpc__listener *listener, int fd) {
 
 /* Not while events are handled: one of them may be about the newcomer that goes. */
 static void turn_away_crowd(struct rpc__listener *listener) {
-    while (listener->newcomer_count > NEWCOMERS_MAX) {
+    struct node_connections connections;
+    rpc_connections_read(&connections);
+    while (listener->newcomer_count > connections.limit) {
         turn_away(listener, TAILQ_FIRST(&listener->newcomers));
         rpc__connections_closed();
     }

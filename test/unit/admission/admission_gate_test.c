@@ -19,7 +19,7 @@ enum { WRITER = 1, OTHER_WRITER, BYSTANDER };
 
 static int make(void **state) {
     (void)state;
-    admission = admission_new(ADMISSION_PARTS * MIB);
+    admission = admission_new(ADMISSION_PARTS * MIB, NULL);
     gate = (struct admission_gate){0};
     admission_gate_init(&gate, admission, 1);
     for (size_t i = 0; i < TICKETS; i++)
@@ -39,7 +39,9 @@ static int drop(void **state) {
 
 static struct admission_ticket *enter(admission_client client, size_t bytes) {
     struct admission_ticket *ticket = &tickets[ticket_count++];
-    *ticket = (struct admission_ticket){.entry.client = client, .message_bytes = bytes};
+    *ticket = (struct admission_ticket){.entry.client = client,
+                                        .is_refusable = bytes == ADMISSION_SIZE_UNKNOWN,
+                                        .message_bytes = bytes};
     bool is_admitted = admission_gate_enter(&gate, ticket);
     assert_int_equal(is_admitted, ticket->place == ADMISSION_ADMITTED);
     return ticket;
@@ -88,7 +90,10 @@ static void a_renewal_passes_a_flood_of_small_messages(void **state) {
     (void)state;
     while (is_admitted(enter(WRITER, ADMISSION_SMALL_BYTES_MAX)))
         continue;
-    assert_true(is_admitted(enter(WRITER, 10)));
+    assert_false(is_admitted(enter(WRITER, 10)));
+    struct admission_ticket *renewal = &tickets[ticket_count++];
+    *renewal = (struct admission_ticket){.is_small_method = true, .message_bytes = 10};
+    assert_true(admission_gate_enter(&gate, renewal));
 }
 
 static void clients_take_turns(void **state) {
@@ -127,7 +132,8 @@ static void random_traffic_drains(void **state) {
         while (admission_gate_next(&gate) != NULL)
             continue;
         assert_true(admission_used(admission, ADMISSION_BULK_REQUESTS) < 7 * MIB);
-        assert_true(!admission_gate_has_waiting(&gate) || gate.bulk_bytes >= gate.bulk_bytes_max);
+        assert_true(!admission_gate_has_waiting(&gate) ||
+                    admission_used(admission, ADMISSION_BULK_REQUESTS) >= 5 * MIB);
     }
 }
 
@@ -146,71 +152,58 @@ static void the_parts_of_bulk_messages_do_not_pass_through_the_small_class(void 
     assert_false(is_admitted(enter(OTHER_WRITER + 10, ADMISSION_SIZE_UNKNOWN)));
 }
 
-static bool may_wait(admission_client client) {
-    const struct admission_ticket ticket = {.entry.client = client,
-                                            .message_bytes = ADMISSION_SIZE_UNKNOWN};
-    return admission_gate_may_wait(&gate, &ticket);
-}
-
-/* Returns how many of 100 further calls may wait, while another class holds `other_bytes`. */
-static size_t count_waiting(admission_client client, size_t other_bytes) {
-    struct admission_reservation other;
-    admission_reservation_init(&other, admission, ADMISSION_LISTS, BYSTANDER);
-    admission_resize(&other, other_bytes);
+static size_t refuse_excess(size_t resident_bytes) {
     size_t count = 0;
-    for (; count < 100 && may_wait(client); count++)
-        assert_false(is_admitted(enter(client, ADMISSION_SIZE_UNKNOWN)));
-    assert_true(may_wait(BYSTANDER));
-    admission_release(&other);
+    admission_note_resident(admission, resident_bytes);
+    for (struct admission_ticket *ticket; (ticket = admission_gate_find_excess(&gate)); count++)
+        admission_gate_leave(&gate, ticket);
     return count;
 }
 
-static void given_many_large_messages(admission_client client) {
-    for (size_t i = 0; i < 8; i++)
-        given_a_message(client, MIB);
+static void low_memory_refuses_the_newest_requests_of_the_busiest_client(void **state) {
+    (void)state;
+    given_a_message(BYSTANDER, MIB);
+    struct admission_ticket *oldest = given_a_bulk_writer() + 5;
+    while (admission_refusable_count(admission, WRITER) < 299)
+        enter(WRITER, ADMISSION_SIZE_UNKNOWN);
+    struct admission_ticket *modest = enter(BYSTANDER, ADMISSION_SIZE_UNKNOWN);
+    assert_int_equal(refuse_excess(72 * MIB), 0);
+    assert_int_equal(refuse_excess(80 * MIB), 300 - 128);
+    assert_int_equal(refuse_excess(100 * MIB), 128 - 16);
+    assert_int_equal(oldest->place, ADMISSION_WAITING);
+    assert_int_equal(modest->place, ADMISSION_WAITING);
 }
 
-static void large_messages_wait_only_in_a_third_of_the_free_memory(void **state) {
-    (void)state;
-    given_many_large_messages(OTHER_WRITER);
-    given_a_bulk_writer();
-    admission_note_resident(admission, ADMISSION_PARTS * MIB);
-    size_t free_bytes = ADMISSION_POOL_PARTS * MIB;
-    assert_int_equal(count_waiting(OTHER_WRITER, free_bytes), 16); /* each client gets these */
-    assert_int_equal(count_waiting(OTHER_WRITER, free_bytes - 9 * MIB), 32);
-    assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), 3 * MIB);
-    assert_int_equal(count_waiting(OTHER_WRITER, 0), 100);
-    assert_true(admission_has_room(admission, ADMISSION_LISTS,
-                                   admission_maximum(admission, ADMISSION_LISTS)));
+/* Fills one gate after the other, and returns how many messages they admit. */
+static size_t count_admitted(size_t memory_bytes, size_t gate_count, size_t busy_count,
+                             size_t bytes) {
+    struct admission *node = admission_new(memory_bytes, NULL);
+    static struct admission_gate busy;
+    size_t count = 0;
+    for (size_t i = 0; i < busy_count; i++) {
+        busy = (struct admission_gate){0};
+        admission_gate_init(&busy, node, gate_count);
+        while (admission_gate_enter(&busy, &(struct admission_ticket){.message_bytes = bytes}))
+            count++;
+    }
+    admission_unref(node);
+    return count;
 }
 
-static void waiting_messages_have_a_maximum_while_memory_is_low(void **state) {
+static void the_gate_is_narrower_than_the_log_at_every_size(void **state) {
     (void)state;
-    given_many_large_messages(OTHER_WRITER);
-    given_a_bulk_writer();
-    admission_note_resident(admission, ADMISSION_PARTS * MIB);
-    assert_int_equal(count_waiting(OTHER_WRITER, 0), 100);
-    assert_int_equal(count_waiting(OTHER_WRITER, 0), 100);
-    assert_int_equal(count_waiting(OTHER_WRITER, 0), 72);
-    assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), 17 * MIB);
+    for (size_t memory = 64 * MIB; memory <= 65536 * MIB; memory *= 4) {
+        for (size_t gates = 1; gates <= 8; gates *= 2) {
+            assert_true(count_admitted(memory, gates, gates, MIB) * MIB <= UNAPPLIED_BYTES_MAX);
+            assert_true(count_admitted(memory, gates, gates, 1) <= UNAPPLIED_ENTRIES_MAX);
+        }
+    }
 }
 
-static void a_prediction_alone_gets_no_call_refused(void **state) {
+static void one_thread_may_use_a_whole_class_and_another_still_gets_its_part(void **state) {
     (void)state;
-    given_many_large_messages(OTHER_WRITER);
-    given_a_bulk_writer();
-    assert_int_equal(count_waiting(OTHER_WRITER, ADMISSION_PARTS * MIB), 100);
-}
-
-static void a_rare_large_message_gets_no_call_refused(void **state) {
-    (void)state;
-    given_many_large_messages(OTHER_WRITER);
-    given_a_message(OTHER_WRITER, 100);
-    given_a_message(OTHER_WRITER, MIB);
-    given_a_bulk_writer();
-    admission_note_resident(admission, ADMISSION_PARTS * MIB);
-    assert_int_equal(count_waiting(OTHER_WRITER, ADMISSION_PARTS * MIB), 100);
-    assert_int_equal(admission_used(admission, ADMISSION_WINDOWS), 0);
+    assert_int_equal(count_admitted(2048 * MIB, 8, 1, MIB), 24);
+    assert_int_equal(count_admitted(2048 * MIB, 8, 2, MIB), 24 + 3);
 }
 
 int main(void) {
@@ -222,10 +215,9 @@ int main(void) {
         TEST(a_late_sender_leaves_the_small_class),
         TEST(random_traffic_drains),
         TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),
-        TEST(large_messages_wait_only_in_a_third_of_the_free_memory),
-        TEST(waiting_messages_have_a_maximum_while_memory_is_low),
-        TEST(a_prediction_alone_gets_no_call_refused),
-        TEST(a_rare_large_message_gets_no_call_refused),
+        TEST(low_memory_refuses_the_newest_requests_of_the_busiest_client),
+        TEST(the_gate_is_narrower_than_the_log_at_every_size),
+        TEST(one_thread_may_use_a_whole_class_and_another_still_gets_its_part),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

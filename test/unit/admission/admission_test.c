@@ -15,9 +15,19 @@ static struct admission_reservation items[4096];
 static size_t item_count;
 #define NOW_MS 100000
 
+static uint64_t socket_progress_at_ms[2];
+
+/* Only ANN's socket moves. */
+static uint64_t meter(admission_client client, enum admission_direction direction,
+                      uint64_t now_ms) {
+    (void)now_ms;
+    return client == ANN ? socket_progress_at_ms[direction] : 0;
+}
+
 static int make(void **state) {
     (void)state;
-    admission = admission_new(ADMISSION_PARTS * MIB);
+    admission = admission_new(ADMISSION_PARTS * MIB, meter);
+    socket_progress_at_ms[0] = socket_progress_at_ms[1] = 0;
     item_count = 0;
     return 0;
 }
@@ -111,7 +121,7 @@ static void the_last_streams_are_for_clients_with_few(void **state) {
 static void borrowers_give_way_to_a_list_that_waits(void **state) {
     (void)state;
     struct admission_reservation *events = given_unread(ADMISSION_EVENTS, ANN, 10 * MIB);
-    struct admission_reservation *response = given_unread(ADMISSION_RESPONSES, ANN, MIB);
+    struct admission_reservation *response = given_unread(ADMISSION_RESPONSES, EVE, MIB);
     struct admission_reservation *list = waits(ADMISSION_LISTS, BOB, 48 * MIB);
     assert_null(admission_next(admission, ADMISSION_LISTS, NOW_MS + ADMISSION_STALL_MS));
     assert_false(admission_has_room(admission, ADMISSION_EVENTS, MIB));
@@ -137,7 +147,7 @@ static void a_small_item_does_not_overtake_one_that_waits(void **state) {
     assert_ptr_equal(admission_next(admission, ADMISSION_HTTP_PAGES, NOW_MS), small);
 }
 
-static void stalled_clients_are_evicted_only_while_and_as_far_as_others_wait(void **state) {
+static void stalled_clients_are_evicted_only_while_others_wait(void **state) {
     (void)state;
     const uint64_t stalled_ms = NOW_MS + ADMISSION_STALL_MS;
     struct admission_reservation *older = given_unread(ADMISSION_HTTP_PAGES, ANN, 6 * MIB);
@@ -146,37 +156,64 @@ static void stalled_clients_are_evicted_only_while_and_as_far_as_others_wait(voi
     assert_false(admission_take_eviction(older, stalled_ms));
     waits(ADMISSION_HTTP_PAGES, EVE, 4 * MIB);
     assert_null(admission_next(admission, ADMISSION_HTTP_PAGES, stalled_ms - 200));
-    assert_false(admission_take_eviction(older, stalled_ms));
+    assert_false(admission_take_eviction(older, stalled_ms - 200));
     assert_null(admission_next(admission, ADMISSION_HTTP_PAGES, stalled_ms));
     assert_true(admission_take_eviction(older, stalled_ms));
-    assert_false(admission_take_eviction(newer, stalled_ms));
+    assert_false(admission_take_eviction(newer, stalled_ms + 1000)); /* the shortage is over */
 }
 
-static void a_response_may_wait_behind_others_that_its_client_receives(void **state) {
+static bool is_evicted_at(struct admission_reservation *item, uint64_t now_ms) {
+    admission_relieve(admission, item->class, MIB, now_ms);
+    return admission_take_eviction(item, now_ms);
+}
+
+static void only_traffic_in_the_right_direction_is_progress(void **state) {
     (void)state;
-    const uint64_t later_ms = NOW_MS + 2 * ADMISSION_STALL_MS;
-    struct admission_reservation *ahead = given_unread(ADMISSION_PAGES, ANN, 7 * MIB);
-    struct admission_reservation *behind = given_unread(ADMISSION_PAGES, ANN, 7 * MIB);
-    given(ADMISSION_PAGES, BOB, 15 * MIB);
-    waits(ADMISSION_PAGES, EVE, 8 * MIB);
-    admission_note_progress(ahead, later_ms);
-    assert_null(admission_next(admission, ADMISSION_PAGES, later_ms));
-    assert_false(admission_take_eviction(behind, later_ms));
-    admission_note_progress(ahead, later_ms + 14000);
-    assert_null(admission_next(admission, ADMISSION_PAGES, later_ms + 14000));
-    assert_true(admission_take_eviction(behind, later_ms + 14000));
-    assert_false(admission_take_eviction(ahead, later_ms + 14000));
+    const uint64_t later_ms = NOW_MS + 60000;
+    struct admission_reservation *list = given_unread(ADMISSION_LISTS, ANN, 20 * MIB);
+    struct admission_reservation *upload = given_unread(ADMISSION_HTTP_UPLOADS, ANN, MIB);
+    socket_progress_at_ms[ADMISSION_TO_CLIENT] = later_ms;
+    assert_true(is_evicted_at(upload, later_ms));
+    assert_false(is_evicted_at(list, later_ms + ADMISSION_STALL_MS - 1));
+    assert_true(is_evicted_at(list, later_ms + ADMISSION_STALL_MS));
+}
+
+static void other_traffic_covers_for_a_response_only_down_to_the_minimal_rate(void **state) {
+    (void)state;
+    const uint64_t due_at_ms = NOW_MS + ADMISSION_STALL_MS + MIB / ADMISSION_BYTES_PER_MS_MIN;
+    struct admission_reservation *page = given_unread(ADMISSION_PAGES, ANN, MIB);
+    socket_progress_at_ms[ADMISSION_TO_CLIENT] = due_at_ms - 1;
+    assert_false(is_evicted_at(page, due_at_ms - 1));
+    assert_true(is_evicted_at(page, due_at_ms));
+}
+
+static void a_socket_without_counters_gets_a_second_for_each_megabyte(void **state) {
+    (void)state;
+    struct admission_reservation *list = given_unread(ADMISSION_LISTS, ANN, 20 * MIB);
+    socket_progress_at_ms[ADMISSION_TO_CLIENT] = NODE_UNKNOWN;
+    assert_false(is_evicted_at(list, NOW_MS + 23000));
+    assert_true(is_evicted_at(list, NOW_MS + 24000));
 }
 
 static void a_page_may_wait_behind_a_list_that_its_client_receives(void **state) {
     (void)state;
-    const uint64_t later_ms = NOW_MS + 3 * ADMISSION_STALL_MS;
+    const uint64_t later_ms = NOW_MS + 2 * MIB / ADMISSION_BYTES_PER_MS_MIN;
     struct admission_reservation *page = given_unread(ADMISSION_PAGES, ANN, MIB);
-    admission_note_progress(given_unread(ADMISSION_LISTS, ANN, 20 * MIB), later_ms);
+    struct admission_reservation *list = given_unread(ADMISSION_LISTS, ANN, 20 * MIB);
+    socket_progress_at_ms[ADMISSION_TO_CLIENT] = later_ms;
     given(ADMISSION_PAGES, BOB, 25 * MIB);
     waits(ADMISSION_PAGES, EVE, 8 * MIB);
     assert_null(admission_next(admission, ADMISSION_PAGES, later_ms));
     assert_false(admission_take_eviction(page, later_ms));
+    admission_release(list);
+    assert_false(admission_take_eviction(page, later_ms));
+}
+
+static void requests_before_the_gate_do_not_block_the_first_list(void **state) {
+    (void)state;
+    given(ADMISSION_SLOW_REQUESTS, ANN, 17 * MIB);
+    assert_true(takes(ADMISSION_LISTS, BOB, 40 * MIB));
+    assert_false(may_take(ADMISSION_LISTS, EVE, MIB));
 }
 
 static void a_client_that_has_its_share_evicts_only_itself(void **state) {
@@ -190,50 +227,6 @@ static void a_client_that_has_its_share_evicts_only_itself(void **state) {
     assert_null(admission_next(admission, ADMISSION_PAGES, stalled_ms));
     assert_false(admission_take_eviction(other, stalled_ms));
     assert_true(admission_take_eviction(own, stalled_ms));
-}
-
-static void a_response_that_a_stream_has_queued_counts_once_against_writes(void **state) {
-    (void)state;
-    given(ADMISSION_LISTS, ANN, 40 * MIB);
-    given(ADMISSION_RESPONSES, ANN, 40 * MIB);
-    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
-    given(ADMISSION_RESPONSES, 0, 40 * MIB); /* the copies on links are counted nowhere else */
-    assert_false(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
-}
-
-static void a_write_displaces_only_a_client_that_holds_more(void **state) {
-    (void)state;
-    struct admission_reservation *list = given_unread(ADMISSION_LISTS, ANN, 30 * MIB);
-    assert_false(admission_reserve_by_force(given(ADMISSION_LISTS, BOB, 0), 31 * MIB, NOW_MS));
-    assert_false(admission_take_eviction(list, NOW_MS));
-    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, BOB, 0), 29 * MIB, NOW_MS));
-    assert_true(admission_take_eviction(list, NOW_MS));
-}
-
-static void a_backlog_of_responses_to_writes_stops_growing_while_memory_is_low(void **state) {
-    (void)state;
-    struct admission_reservation *list = given_unread(ADMISSION_LISTS, EVE, 30 * MIB);
-    given(ADMISSION_LISTS, ANN, 2 * MIB);
-    admission_note_resident(admission, 84 * MIB);
-    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
-    admission_note_resident(admission, 85 * MIB);
-    assert_false(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
-    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, BOB, 0), 4 * MIB, NOW_MS));
-    assert_false(admission_take_eviction(list, NOW_MS));
-    admission_release(list); /* something else uses the memory */
-    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
-}
-
-static void a_backlog_of_responses_to_writes_is_smaller_beside_many_leases(void **state) {
-    (void)state;
-    given(ADMISSION_LISTS, ANN, 6 * MIB);
-    admission_note_resident(admission, 85 * MIB);
-    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
-    given(ADMISSION_LEASES, BOB, 32 * MIB);
-    assert_false(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
-    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, EVE, 0), MIB, NOW_MS));
-    admission_note_resident(admission, 84 * MIB);
-    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
 }
 
 static void a_client_is_receiving_only_while_it_takes_a_backlog(void **state) {
@@ -280,14 +273,13 @@ int main(void) {
         TEST(the_last_streams_are_for_clients_with_few),
         TEST(borrowers_give_way_to_a_list_that_waits),
         TEST(a_small_item_does_not_overtake_one_that_waits),
-        TEST(stalled_clients_are_evicted_only_while_and_as_far_as_others_wait),
-        TEST(a_response_may_wait_behind_others_that_its_client_receives),
+        TEST(stalled_clients_are_evicted_only_while_others_wait),
+        TEST(only_traffic_in_the_right_direction_is_progress),
+        TEST(other_traffic_covers_for_a_response_only_down_to_the_minimal_rate),
+        TEST(a_socket_without_counters_gets_a_second_for_each_megabyte),
+        TEST(requests_before_the_gate_do_not_block_the_first_list),
         TEST(a_page_may_wait_behind_a_list_that_its_client_receives),
         TEST(a_client_that_has_its_share_evicts_only_itself),
-        TEST(a_response_that_a_stream_has_queued_counts_once_against_writes),
-        TEST(a_write_displaces_only_a_client_that_holds_more),
-        TEST(a_backlog_of_responses_to_writes_stops_growing_while_memory_is_low),
-        TEST(a_backlog_of_responses_to_writes_is_smaller_beside_many_leases),
         TEST(a_client_is_receiving_only_while_it_takes_a_backlog),
         TEST(inherited_leases_leave_room_for_their_clients),
         TEST(idle_connections_leave_room_for_streams),

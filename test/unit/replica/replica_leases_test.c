@@ -281,8 +281,8 @@ static void bulk_writes_leave_space_for_small_ones_and_for_expiries(void **state
         do {
             client = world_ask(w, &put, 4000);
             world_run(w);
-            accepted += !client->is_answered;
-        } while (!client->is_answered);
+            accepted += client->replica.index != 0;
+        } while (client->replica.index != 0);
         assert_true(bytes != 2 * KIB || accepted > 100);
     }
     elapse_without_commits(w, 2100);

@@ -592,7 +592,7 @@ static void others_are_answered_while_a_large_read_goes_on(void **state) {
     static char names[100][8];
     struct replica_request *taken = NULL;
     struct world *w = world_new();
-    w->config.ports.reads = (struct replica_read_ports){&taken, little_work, take_read};
+    w->config.ports.reads = (struct replica_read_ports){&taken, little_work, take_read, NULL};
     world_lead(w);
     for (size_t i = 0; i < 100; i++) {
         snprintf(names[i], sizeof names[i], "k%05zu", i);

@@ -144,7 +144,7 @@ static void leaves_the_fate_open_when_the_disk_is_too_slow(void **state) {
     world_free(w);
 }
 
-static void refuses_what_is_too_much_to_be_uncommitted(void **state) {
+static void a_write_waits_while_too_much_is_uncommitted(void **state) {
     (void)state;
     struct world *w = given_a_leader();
     uint8_t *large = calloc(1, VALUE_BYTES_MAX);
@@ -155,9 +155,11 @@ static void refuses_what_is_too_much_to_be_uncommitted(void **state) {
     for (size_t i = 0; i < UNAPPLIED_BYTES_MAX / VALUE_BYTES_MAX; i++)
         put = world_ask(w, &request, 5000);
     world_run(w);
-    assert_refused(put, STATUS_OVERLOAD);
+    assert_false(put->is_answered);
+    assert_int_equal(put->replica.index, 0);
     assert_false(w->clients[0].is_answered);
     world_settle(w);
+    assert_ok(put);
     assert_ok(&w->clients[0]);
     free(large);
     world_free(w);
@@ -536,7 +538,7 @@ int main(void) {
         cmocka_unit_test(answers_a_stale_read_without_a_leader),
         cmocka_unit_test(refuses_with_the_mark_when_nobody_leads_in_time),
         cmocka_unit_test(leaves_the_fate_open_when_the_disk_is_too_slow),
-        cmocka_unit_test(refuses_what_is_too_much_to_be_uncommitted),
+        cmocka_unit_test(a_write_waits_while_too_much_is_uncommitted),
         cmocka_unit_test(keeps_every_answered_put_over_a_kill),
         cmocka_unit_test(replays_only_what_the_flush_does_not_hold),
         cmocka_unit_test(replays_a_long_log_in_several_turns),

@@ -38,8 +38,8 @@ static struct {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     pthread_t thread;
-    struct rpc_call *calls[REQUESTS_MAX + 1];
-    const struct kv_request *requests[REQUESTS_MAX + 1];
+    struct rpc_call *calls[REQUESTS_MAX + 2];
+    const struct kv_request *requests[REQUESTS_MAX + 2];
     size_t count;
     bool is_holding; /* keep what came */
     bool is_stopping;
@@ -517,7 +517,7 @@ static void what_the_holder_does_not_take_is_refused(void **state) {
     assert_refused(call(GET, get_k()), GRPC_STATUS_UNAVAILABLE);
 }
 
-static void beyond_requests_max_only_busy_clients_are_refused(void **state) {
+static void beyond_requests_max_no_admitted_call_is_refused(void **state) {
     (void)state;
     enum { CLIENTS = 8 };
     static struct raw_call *calls[REQUESTS_MAX];
@@ -529,11 +529,12 @@ static void beyond_requests_max_only_busy_clients_are_refused(void **state) {
         calls[i] = raw_call_start(clients[i % CLIENTS], GET, get_k(), 600 * 1000);
     wait_until_held(REQUESTS_MAX);
     struct raw_outcome other;
-    raw_call_finish(raw_call_start(clients[0], PUT, put_of(1, 1), 600 * 1000), &other);
-    assert_refused(other, GRPC_STATUS_RESOURCE_EXHAUSTED);
+    struct raw_call *busy = raw_call_start(clients[0], GET, get_k(), 600 * 1000);
     struct raw_call *bystander = raw_call_start(client, GET, get_k(), 600 * 1000);
-    wait_until_held(REQUESTS_MAX + 1);
+    wait_until_held(REQUESTS_MAX + 2);
     hold(false);
+    raw_call_finish(busy, &other);
+    assert_int_equal(other.code, GRPC_STATUS_OK);
     raw_call_finish(bystander, &other);
     assert_int_equal(other.code, GRPC_STATUS_OK);
     for (size_t i = 0; i < REQUESTS_MAX; i++) {
@@ -1002,7 +1003,7 @@ int main(void) {
         SERVER_TEST(what_breaks_a_limit_is_invalid),
         SERVER_TEST(a_message_that_is_too_large_is_refused),
         SERVER_TEST(what_the_holder_does_not_take_is_refused),
-        SERVER_TEST(beyond_requests_max_only_busy_clients_are_refused),
+        SERVER_TEST(beyond_requests_max_no_admitted_call_is_refused),
         SERVER_TEST(a_cancelled_call_is_answered_without_harm),
         SERVER_TEST(a_call_whose_deadline_has_passed_is_answered_without_harm),
         SERVER_TEST(a_port_that_is_taken_is_busy),

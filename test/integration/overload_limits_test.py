@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+"""A client that makes progress waits, and never fails. `make noisy` has larger bursts under real memory limits."""
+import collections
+import contextlib
+import socket
+import threading
+import time
+
+import grpc
+from support import bulk, expect, main, test
+from support.client import CallFailed, Client
+from support.pipeline import Pipeline, put
+from support.proto import etcd_kv
+from support.story import IS_INSTRUMENTED, NotApplicable, patient, wait_until
+
+VALUE = bytes(1_000_000)
+
+
+def begin(client, method, **fields):
+    request = getattr(etcd_kv, method + "Request")(**fields)
+    stub = client.channel.unary_unary(f"/etcdserverpb.KV/{method}")
+    return stub.future(request.SerializeToString(), timeout=patient(60))
+
+
+def expect_served(calls):
+    failures = collections.Counter(call.details() for call in calls if call.exception())
+    expect(not failures, failures)
+
+
+def admission(node, metric, name):
+    return node.metric(f'phalanx_admission_{metric}{{class="{name}"}}')
+
+
+class SlowLink:
+    """Each client's connection carries `bytes_per_s` in both directions, until `is_fast` is set."""
+
+    def __init__(self, story, node, bytes_per_s):
+        self.story, self.node, self.piece_bytes = story, node, bytes_per_s // 20
+        self.is_fast = threading.Event()
+        story.at_end(self.is_fast.set)
+
+    def _carry(self, source, target):
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 20 if self.is_fast.is_set() else self.piece_bytes):
+                target.sendall(data)
+                self.is_fast.wait(len(data) / self.piece_bytes / 20)
+
+    def _serve(self, listener):
+        host, port = self.node.address.split(":")
+        with listener, listener.accept()[0] as near, socket.socket() as far:
+            far.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+            far.connect((host, int(port)))
+            threading.Thread(target=self._carry, args=(far, near), daemon=True).start()
+            self._carry(near, far)
+
+    def client(self):
+        listener = socket.create_server(("127.0.0.1", 0))
+        threading.Thread(target=self._serve, args=(listener,), daemon=True).start()
+        client = Client(f"127.0.0.1:{listener.getsockname()[1]}")
+        self.story.at_end(client.close)
+        return client
+
+
+@test
+def large_puts_wait_for_the_log_on_a_large_node(story):
+    client = story.server(MEMORY_MB=8192, GRPC_THREADS=8).start().client()
+    expect_served([begin(client, "Put", key=b"%d" % number, value=VALUE) for number in range(200)])
+
+
+@test
+def many_pipelines_wait_for_each_other(story):
+    server = story.server().start()
+    pipelines = [Pipeline(server.client()) for _ in range(16)]
+    requests = [put(number, "key", b"x") for number in range(3000)]
+    for pipeline in pipelines:
+        pipeline.send(requests[0])
+        pipeline.take(1)
+    server.pause()  # so that all messages arrive together
+    for pipeline in pipelines:
+        pipeline.send(*requests)
+    server.resume()
+    details = collections.Counter(each.detail for pipeline in pipelines for each in pipeline.take(3000).values())
+    expect(set(details) == {""}, details)
+
+
+@test
+def slow_senders_are_served_and_only_one_below_the_minimal_rate_is_refused(story):
+    server = story.server(MEMORY_MB=64).start()
+    slow, too_slow = SlowLink(story, server, 100_000), SlowLink(story, server, 2000)
+    refused = begin(too_slow.client(), "Put", key=b"refused", value=VALUE)
+    wait_until(lambda: admission(server, "used_bytes", "small_requests"), 20, "its admission")
+    calls = [begin(slow.client(), "Put", key=b"served", value=VALUE) for _ in range(24)]
+    time.sleep(5)  # longer than a client may stall
+    expect(refused.exception() and CallFailed("Put", refused).is_not_applied, refused.code())
+    server.client().put("small", "v")
+    expect(not all(call.done() for call in calls), "a small put waited for the slow ones")
+    slow.is_fast.set()
+    expect_served(calls)
+
+
+@test
+def a_slow_reader_keeps_its_list_while_another_waits(story):
+    server = story.server(MEMORY_MB=64).start()
+    for number in range(20):
+        server.put(bulk.key(number), VALUE)
+    slow = SlowLink(story, server, 300_000)
+    calls = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(2)]
+    wait_until(lambda: admission(server, "used_bytes", "lists"), 20, "the first response")
+    time.sleep(5)  # longer than a client may stall
+    slow.is_fast.set()
+    expect_served(calls)
+    expect(admission(server, "wait_seconds_total", "lists") > 0)
+
+
+@test
+def writes_wait_for_the_memory_of_their_responses(story):
+    server = story.server(MEMORY_MB=64).start()
+    for number in range(60):
+        server.put(bulk.key(number), VALUE)
+    slow = SlowLink(story, server, 300_000)
+    client = slow.client()
+    calls = [begin(client, "DeleteRange", key=bulk.key(number), prev_kv=True) for number in range(60)]
+    time.sleep(6)  # longer than other writes may wait
+    server.put("small", "v")
+    slow.is_fast.set()
+    expect_served(calls)
+    expect(all(VALUE in call.result() for call in calls))
+    wait_until(lambda: admission(server, "used_bytes", "lists") == 0, 20, "free memory")
+
+
+@test
+def requests_that_cannot_wait_in_memory_are_refused_one_by_one(story):
+    if IS_INSTRUMENTED:
+        raise NotApplicable("the server does not measure its memory under a sanitizer")
+    server = story.server(MEMORY_MB=128).start()
+    client = server.client()
+    calls = [begin(client, "Put", key=bulk.key(number), value=bytes(100_000)) for number in range(2000)]
+    failures = [CallFailed("Put", call) for call in calls if call.exception()]
+    expect(all(each.code == grpc.StatusCode.RESOURCE_EXHAUSTED and each.is_not_applied for each in failures),
+           set(map(str, failures)))
+    expect(bulk.call(client, "Range", **bulk.PREFIX, count_only=True).count == len(calls) - len(failures) > 0)
+    story.say(f"{len(failures)} were refused")
+
+
+if __name__ == "__main__":
+    main()
