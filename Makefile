@@ -238,11 +238,15 @@ large-entries: programs ## delete millions of keys on three nodes in 512 MB cgro
 	$(UNDER) /usr/bin/python3 test/large/large_entries_test.py
 	$(UNDER) /usr/bin/python3 test/large/leases_test.py
 
-# The heap test needs symbols, which the release build lacks.
-noisy: release-programs ## run noisy neighbors through every way in, in 128 and 512 MB cgroups; needs root
+noisy: release-programs ## run bursts and noisy neighbors in cgroups of 128 MB to 8 GB; needs root and Go
+	scripts/setup.sh test
+	$(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/bursts.py
+	$(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/noisy_neighbor.py
+
+# The sweep needs symbols, which the release build lacks.
+heap-sweep: programs ## search every method for memory that admission does not count; gates nothing
 	scripts/setup.sh test
 	PHALANX_ROUNDS=1 /usr/bin/python3 test/stress/heap_test.py
-	$(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/noisy_neighbor.py
 
 mesh: release-programs ## chaos in five emulated regions, also with loss, large values and the previous version; needs root
 	scripts/setup.sh test

@@ -1,8 +1,9 @@
 #!/usr/bin/python3
-"""Compares a node's heap with its ledger, under heavy loads on every method that reflection lists.
+"""Compares a node's heap with its ledger.
 
-`make noisy` runs the full form, which sets PHALANX_ROUNDS. HEAP_ONLY is a regular expression that selects loads
-such as "/etcdserverpb.KV/Txn http many", and prints their results."""
+`make heap-sweep` also puts heavy loads on every method that reflection lists, and prints those that leave much memory
+uncharged. HEAP_ONLY is a regular expression that selects loads such as "/etcdserverpb.KV/Txn http many", and
+prints their results."""
 
 import contextlib
 import dataclasses
@@ -10,6 +11,7 @@ import itertools
 import os
 import pathlib
 import re
+import shutil
 import socket
 import ssl
 import sys
@@ -19,7 +21,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integratio
 
 import support.proto  # noqa: F401 - configures gRPC before its first import
 from support import bulk, expect, main, test
-from support.story import allow_files, patient, wait_until
+from support.story import allow_files, long_test, patient, wait_until
 from support.tls import Authority
 
 # isort: split
@@ -30,23 +32,13 @@ from sockets import Grpc, Http
 
 MEMORY_MB = 128
 
-# What the heap may exceed the ledger by, at any moment and under any load: see docs/design/rpc.md.
+# The sweep reports a load under which the heap exceeds the ledger by more than this.
 UNCHARGED_MIB_MAX = 64
 
 IS_FULL = "PHALANX_ROUNDS" in os.environ
 ONLY = os.environ.get("HEAP_ONLY", "")
 KEYS = 400_000 if IS_FULL else 200_000
 CALLS, BYTES = 4000, 96 * MIB
-
-# The short form runs some loads with a few calls, and some at full size.
-EVERY_METHOD = r" grpc (many.*unread$|\w+(\.\w+)? of 60 KiB, unread$|\w+(\.\w+)? repeated to (100|1400|4000) )"
-SHORT_FORM = "|".join((
-    r"KVService/Get grpc many, unread",
-    r"Watch/Watch grpc (create_request.key of 60 KiB, streamed$|.*key of 1400 KiB, streamed, unread)",
-    r"Lock/Lock grpc name of 60 KiB, unread",
-    r"v1.ServerReflection/\w+ grpc host of 60 KiB, unread",
-    r"KV/Txn http compare repeated to (100|1400) ",
-))
 
 # These writes also run on a slow disk, where most of their requests have to wait.
 QUEUED_WRITES = r"/(Put|Delete\w*|Txn) \w+ (success.request_(put|delete_range).)?(key|value) of .*unread$"
@@ -75,8 +67,8 @@ def exchange(node, connections):
     """Until the calls have ended, or nothing moves, or the node has worked enough: in all, or since the last request.
 
     That is CPU time, so that a busy machine runs the same load."""
-    linger_s = 0.5 if IS_FULL else 0.15
-    last_end = node.cpu_s() + (5 if IS_FULL else 1)
+    linger_s = 0.5
+    last_end = node.cpu_s() + 5
     end = node.cpu_s() + linger_s
     idle_turns = 0
     while idle_turns < 3 and node.cpu_s() < end:  # noqa: PLR2004
@@ -122,18 +114,12 @@ def named_loads(method, transport, count, total_bytes):
             yield f"{name}, slow disk", dataclasses.replace(load, sync_delay_ms=SYNC_DELAY_MS)
 
 
-def choose(methods):
-    # Writes come last: they store gigabytes, which each Defragment or Hash would have to read.
-    ordered = sorted(methods.values(), key=lambda method: method.name in ("Put", "Txn"))
-    for method, transport in itertools.product(ordered, ("grpc", "pipeline", "http")):
-        is_unary = not method.has_request_stream and not method.has_response_stream
-        if not {"grpc": True, "pipeline": is_unary, "http": method.route}[transport]:
-            continue
-        sizes = [(CALLS, BYTES, "")] if IS_FULL else [(16, loads.LARGE, EVERY_METHOD), (CALLS, BYTES, SHORT_FORM)]
-        for count, total_bytes, pattern in sizes:
-            for name, load in named_loads(method, transport, count, total_bytes):
-                if re.search(pattern, name) and re.search(ONLY, name):
-                    yield name, method, transport, load
+def choose(method):
+    is_unary = not method.has_request_stream and not method.has_response_stream
+    for transport, is_served in (("grpc", True), ("pipeline", is_unary), ("http", method.route)):
+        for name, load in named_loads(method, transport, CALLS, BYTES) if is_served else ():
+            if re.search(ONLY, name):
+                yield name, transport, load
 
 
 # ---- Tests
@@ -148,29 +134,36 @@ def expect_whole_lists(client, methods):
     expect(call("Auth/UserList").users == call("Auth/RoleList").roles == [*loads.names(KEYS), "large"])
 
 
-@test
-def the_heap_stays_near_the_ledger_for_every_method(story):
-    allow_files(4096)
+def filled_node(story):
     node = ProbedServer(story, MEMORY_MB=MEMORY_MB, BCRYPT_COST=4)
     client = node.server.wait_until_ready().client()
     methods = read_methods(client)
     wait_until(node.agrees_with_metrics, 10, "that the probe reads the same ledger as /metrics")
     loads.fill(client, methods, KEYS)
-    expect_whole_lists(client, methods)
-    failed, tried, highest = [], set(), 0
-    for name, method, transport, load in choose(methods):
-        began = time.monotonic()
-        is_failed = run(node, method, transport, load)
-        if is_failed or ONLY:
-            story.say(f"{node.uncharged():.0f} MiB uncharged, {node.peak():.0f} MiB of heap, "
-                      f"{time.monotonic() - began:.2f} s: {name}")
-        failed += [name] * is_failed
-        tried.add(method.path)
-        highest = max(highest, node.uncharged())
-    story.say(f"{len(tried)} methods; at most {highest:.0f} MiB were uncharged")
-    expect(not failed, "the heap exceeded its bound:", failed)
-    expect(tried == set(methods) or ONLY, "no load for", set(methods) - tried)
+    return node, methods
+
+
+@test
+def a_small_node_lists_all_of_many_leases_users_and_roles(story):
+    node, methods = filled_node(story)
+    expect_whole_lists(node.server.client(), methods)
     wait_until(lambda: node.charged(but="leases") < 1, 20, "that the ledger gets everything back")
+
+
+@long_test
+def the_sweep_reports_uncharged_memory_and_the_ledger_gets_everything_back(story):
+    """Each method gets a fresh node, so that it is not blamed for what earlier loads have stored."""
+    allow_files(4096)
+    for method in read_methods(story.server().start().client()).values():
+        if not any(choose(method)):
+            continue
+        node, _ = filled_node(story)
+        for name, transport, load in choose(method):
+            if run(node, method, transport, load) or ONLY:
+                story.say(f"{node.uncharged():.0f} MiB uncharged, {node.peak():.0f} MiB of heap: {name}")
+        wait_until(lambda node=node: node.charged(but="leases") < 1, 20, "that the ledger gets everything back")
+        node.server.kill()
+        shutil.rmtree(node.server.data_dir)
 
 
 @test

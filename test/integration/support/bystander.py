@@ -18,8 +18,8 @@ PAUSE_S = 0.05
 class Bystander:
     """It never retries or reconnects. `latencies` has seconds, by the kind of call."""
 
-    def __init__(self, address, ttl_s):
-        self.client = Client(address)
+    def __init__(self, address, ttl_s, credentials=None):
+        self.client = Client(address, credentials, "127.0.0.1")
         self.latencies = {"renew": [], "put": [], "get": []}
         self.problems = []
         self._revisions = []

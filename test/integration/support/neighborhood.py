@@ -1,13 +1,17 @@
 """Nodes with little memory, on which a bystander must not notice its noisy neighbors."""
 
 import contextlib
+import functools
 import re
 import threading
 import time
 from pathlib import Path
 
+import grpc
+
 from support import bulk
 from support.bystander import Bystander
+from support.client import Client
 from support.cluster import STEADY
 from support.noise import Noise
 from support.story import IS_INSTRUMENTED, expect, slowness, tick_ms, wait_until
@@ -22,16 +26,20 @@ def anonymous_mb(node):
 
 
 class Neighborhood:
-    """`groups`: a cgroup for each node. Without them, the memory is only measured."""
+    """`groups`: a cgroup for each node. Without them, the memory is only measured. `certificate` turns on TLS."""
 
-    def __init__(self, story, size, memory_mb, groups=()):
+    def __init__(self, story, size, memory_mb, groups=(), certificate=None, **settings):
         self.story = story
         self.memory_mb = memory_mb
         self.ttl_s = 2 if groups or slowness() < 2 else 4  # a busy machine cannot run the bystander in time
+        self.credentials = grpc.ssl_channel_credentials(certificate.ca.read_bytes()) if certificate else None
         self.nodes = story.cluster(size, MEMORY_MB=memory_mb, **({"TICK_MS": tick_ms(100)} if groups else STEADY))
         peers = ",".join(f"{node.name}={node.address}" for node in self.nodes)
         for index, node in enumerate(self.nodes):  # the proxy of the links is too slow for this
-            node.settings.update(PEERS=peers, ADVERTISE_ADDR=node.address)
+            node.settings.update(PEERS=peers, ADVERTISE_ADDR=node.address, **settings)
+            if certificate:
+                node.settings.update(certificate.settings(TLS_CLIENT_AUTH="off"))
+                node.client = functools.partial(Client, node.address, self.credentials, "127.0.0.1")
             node.launch(under=groups[index].under if groups else ())
         self.leader = self.nodes.wait_until_all_follow().wait_until_ready()
         self.peak_mb = 0
