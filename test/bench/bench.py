@@ -13,6 +13,7 @@ import time
 import backup_cost
 import beside_etcd
 import cores
+import distant_clients
 import du_growth
 import footprint
 import go_client
@@ -82,7 +83,7 @@ def main():
     programs = Programs(build / "bin", folder)
     keys = number("BENCH_KEYS", 100000)
     parts = os.environ.get("BENCH_PARTS", "ratios etcd go-client cores bulk consensus throughput footprint cluster "
-                                          "backup large neighbors grpc-io pipeline value-cost").split()
+                                          "backup large neighbors grpc-io pipeline value-cost distant").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -94,6 +95,8 @@ def main():
         if "go-client" in parts:
             go_client.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
                               seconds=number("BENCH_SECONDS", 3.0))
+        if "distant" in parts:
+            distant_clients.measure(programs, results)
         if "cores" in parts:
             cores.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
                           seconds=number("BENCH_SECONDS", 3.0))

@@ -25,12 +25,12 @@ WORKLOADS = (
 )
 
 
-def build(programs):
+def build(programs, name="etcd_load"):
     """It shares the Go module of the Kubernetes workload."""
     go = subprocess.check_output([HERE.parent / "foreign/tools.sh", "go"], text=True).strip()
-    program = programs.folder / "etcd_load"
+    program = programs.folder / name
     subprocess.run([f"{go}/go", "-C", HERE / "kubernetes", "build", "-buildvcs=false", "-o", program,
-                    "./etcd_load"], check=True)
+                    f"./{name}"], check=True)
     return program
 
 
