@@ -40,7 +40,8 @@ static void bundled_path(const char *self, const char *folder, const char *name,
 static void find_ca_bundle(void) {
     static const char *const paths[] = {"/etc/ssl/certs/ca-certificates.crt",
                                         "/etc/pki/tls/certs/ca-bundle.crt",
-                                        "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"};
+                                        "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
+                                        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         if (access(paths[i], R_OK) == 0)
             (void)setenv("SSL_CERT_FILE", paths[i], false); /* if this fails, no CA is trusted */

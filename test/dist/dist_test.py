@@ -50,6 +50,22 @@ def the_programs_ask_for_dev_urandom_where_it_is_missing(story):
 
 
 @test
+def the_launcher_finds_the_ca_bundle_of_each_distribution(story):
+    root = story.directory / "root"
+    node = story.server(DATA_DIR="/data")
+    node.program = unpack(root) / "phalanx-server"
+    (root / "dev").mkdir()
+    os.mknod(root / "dev/urandom", stat.S_IFCHR | 0o444, os.makedev(1, 9))
+    for bundle in ("etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "etc/ssl/certs/ca-certificates.crt"):
+        (root / bundle).parent.mkdir(parents=True)
+        (root / bundle).touch()
+        node.start(under=["chroot", root])
+        environment = pathlib.Path(f"/proc/{node.process.pid}/environ").read_text().split("\0")
+        expect(f"SSL_CERT_FILE=/{bundle}" in environment, environment)
+        node.kill()
+
+
+@test
 def a_cluster_forms_by_dns_with_mutual_tls_in_an_empty_root(story):
     root = story.directory / "root"
     programs = unpack(root)
