@@ -5,14 +5,26 @@ With ETCD_CONTROL set to the path of etcd, these cases confirm what they expect 
 
 import re
 import shutil
+import socket
 import ssl
 
 from support import expect, main, test
 from support.chain_probes import SERVING, accepted_peers, accepts, native_server, secure_member, started
-from support.chain_traits import BOTH, CERTIFICATES, NEITHER, NO_SIGNATURE, ONLY_ETCD, ONLY_OPENSSL, TRAITS
-from support.chains import dns, generate, sans
+from support.chain_traits import (
+    BOTH,
+    CERTIFICATES,
+    MIDDLE,
+    NEITHER,
+    NO_SIGNATURE,
+    ONLY_ETCD,
+    ONLY_OPENSSL,
+    REVOKED_SERIAL,
+    TRAITS,
+)
+from support.chains import der, dns, generate, name, oid, revocation_list, sans, sequence
 from support.etcd_member import CONTROL, initial_cluster, skip_on_etcd
 from support.story import ROOT
+from support.tls_peer import HTTP_2, Peer
 
 PEER_PROTOCOL = "http/1.1" if CONTROL else "h2"
 # OpenSSL refuses this in both directions, so a chain that has it must pass etcd's rules.
@@ -50,10 +62,64 @@ def clients_and_peers_that_connect(story):
 @test
 def peers_that_a_member_connects_to(story):
     chains = chains_of(story, TRAITS, ODD)
+    chains["serial that another CA has revoked"] = generate(story.directory, {"leaf.serial": REVOKED_SERIAL})
     chains["host in the subject"] = generate(story.directory, {**ODD, "leaf.name": "127.0.0.1", "leaf.sans": None})
     wanted = {*BOTH, *ONLY_ETCD, "serial that another CA has revoked"} - {"v1 leaf"}  # which has no SAN
     accepted = accepted_peers(story, chains)
     expect(accepted == wanted, "accepted:", accepted - wanted, "refused:", wanted - accepted)
+
+
+@test
+def a_listed_serial_is_refused_whoever_signed_the_list(story):
+    descriptions = {
+        "leaf": {"leaf.serial": REVOKED_SERIAL},
+        "leaf that needs etcd's rules": {**ODD, "leaf.serial": REVOKED_SERIAL},
+        "leaf of an intermediate": {**MIDDLE, "root.name": "signer", "leaf.serial": REVOKED_SERIAL},
+        "leaf of a trusted intermediate": {**MIDDLE, "leaf.serial": REVOKED_SERIAL, "sent": [], "trusted": ["middle"]},
+        "intermediate": {"middle.serial": REVOKED_SERIAL},
+        "unused certificate": {"extra.name": "extra", "extra.serial": REVOKED_SERIAL, "sent": ["extra"]},
+        "root that is sent": {"root.serial": REVOKED_SERIAL, "sent": ["root"]},
+        "root that is not sent": {"root.serial": REVOKED_SERIAL},
+        "next serial": {**MIDDLE, "leaf.serial": REVOKED_SERIAL + 1},
+    }
+    chains = {label: generate(story.directory, one) for label, one in descriptions.items()}
+    other_issuer = sequence(oid("2.5.29.29"), der(4, sequence(der(0xa4, name("third")))))
+    remove_from_crl = sequence(oid("2.5.29.21"), der(4, der(10, b"\x08")))
+    for entry in ([REVOKED_SERIAL], [-REVOKED_SERIAL], [REVOKED_SERIAL, other_issuer, remove_from_crl]):
+        member = secure_member(story, chains.values())
+        revocation_list(story.directory, *entry, issuer="signer")
+        started(member)
+        for address, protocol in ((member.address, "h2"), (member.address, "http/1.1"),
+                                  (member.peer_url, PEER_PROTOCOL)):
+            expect_accepted(address, chains, ["root that is not sent", "next serial"], protocol)
+        member.kill()
+
+
+@test
+def a_newly_listed_serial_loses_its_connection(story):
+    skip_on_etcd("etcd checks only new connections")
+    chain = generate(story.directory, {**MIDDLE, "leaf.serial": 77})
+    member = started(secure_member(story, [chain]))
+    context = Peer(chain.issued).context(ssl.PROTOCOL_TLS_CLIENT)
+    with context.wrap_socket(socket.create_connection(member.address.split(":"))) as connection:
+        connection.sendall(HTTP_2)
+        expect(connection.recv(1))
+        revocation_list(story.directory, 77)
+        member.wait_for_log("closed a connection.*is revoked")
+
+
+@test
+def a_list_applies_to_its_own_ca_in_phalanx_server_and_among_several(story):
+    skip_on_etcd("etcd reads one list")
+    chains = {ca: generate(story.directory, {"root.name": ca, "leaf.serial": REVOKED_SERIAL})
+              for ca in ("other", "innocent")}
+    expect_accepted(native_server(story, chains.values()).address, chains, ["innocent"])
+    member, both = secure_member(story, chains.values()), story.directory / "both.pem"
+    lists = [revocation_list(story.directory, serial, issuer=ca).read_bytes()
+             for ca, serial in (("other", REVOKED_SERIAL), ("innocent", 77))]
+    both.write_text("".join(map(ssl.DER_cert_to_PEM_cert, lists)).replace("CERTIFICATE", "X509 CRL"))
+    member.flags["client_crl_file"] = both
+    expect_accepted(started(member).address, chains, ["innocent"])
 
 
 @test
@@ -107,7 +173,7 @@ def the_conversion_check_judges_the_members_own_certificate(story):
     for description, flags, text in rows:
         member = secure_member(story, [], generate(story.directory, description), **flags)
         shutil.unpack_archive(ROOT / "test/integration/stored/etcd-3.4-restored.tar.xz", member.data_dir)
-        member.launch(*(f"--{name.replace('_', '-')}={value}" for name, value in member.flags.items()),
+        member.launch(*(f"--{flag.replace('_', '-')}={value}" for flag, value in member.flags.items()),
                       "--check-conversion")
         expect((member.exit_status(60) == 0) == (text == "can be converted") and text in member.log(), member.log())
 

@@ -126,6 +126,8 @@ static const char *use_ca(SSL_CTX *context, struct bytes file) {
 
 /* Frees `crl`. False: it is NULL. */
 static bool add_crl(SSL_CTX *context, X509_CRL *crl) {
+    if (crl != NULL) /* a search would sort it later, while other threads read it */
+        sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(crl));
     bool is_added = crl != NULL && X509_STORE_add_crl(SSL_CTX_get_cert_store(context), crl) == 1;
     X509_CRL_free(crl);
     return is_added;

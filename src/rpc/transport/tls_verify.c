@@ -258,23 +258,50 @@ static bool is_revoked(X509_STORE_CTX *store, X509 *certificate) {
     return is_found;
 }
 
-/* etcd looks up the serial number of each certificate that a client sends, whatever its issuer. */
-static bool has_sent_listed_serial(X509_STORE_CTX *store) {
+static struct bytes magnitude_of(const ASN1_INTEGER *number) {
+    return bytes_of(ASN1_STRING_get0_data(number), (size_t)ASN1_STRING_length(number));
+}
+
+/* OpenSSL's own search would skip an entry that names another issuer, or has the other sign. */
+static bool lists_serial(X509_CRL *list, const X509 *certificate) {
+    const STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(list);
+    const struct bytes serial = magnitude_of(X509_get0_serialNumber(certificate));
+    for (int i = 0; i < sk_X509_REVOKED_num(entries); i++)
+        if (bytes_equal(serial, magnitude_of(X509_REVOKED_get0_serialNumber(
+                                    sk_X509_REVOKED_value(entries, i)))))
+            return true;
+    return false;
+}
+
+/* The certificates of an open connection do not include its leaf. */
+static X509 *find_listed(X509_STORE_CTX *store, X509_CRL *list) {
     const STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(store);
+    for (int i = 0; i < sk_X509_num(sent); i++)
+        if (lists_serial(list, sk_X509_value(sent, i)))
+            return sk_X509_value(sent, i);
+    return lists_serial(list, X509_STORE_CTX_get0_cert(store)) ? X509_STORE_CTX_get0_cert(store)
+                                                               : NULL;
+}
+
+/* etcd looks up the serial number of each certificate that a client sends, whatever its issuer. It
+ * reads only one list. In a file with several, each list applies to its own CA. */
+static bool has_sent_listed_serial(X509_STORE_CTX *store) {
     X509_STORE *files = X509_STORE_CTX_get0_store(store);
-    bool is_found = false;
+    X509_CRL *list = NULL;
+    size_t list_count = 0;
     CHECK(X509_STORE_lock(files));
     const STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(files);
     for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
-        X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
-        for (int j = 0; list != NULL && j < sk_X509_num(sent) && !is_found; j++) {
-            X509_STORE_CTX_set_current_cert(store, sk_X509_value(sent, j));
-            is_found =
-                X509_CRL_get0_by_serial(list, NULL, X509_get0_serialNumber(sk_X509_value(sent, j)));
-        }
+        if (X509_OBJECT_get_type(sk_X509_OBJECT_value(objects, i)) != X509_LU_CRL)
+            continue;
+        list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
+        list_count++;
     }
     CHECK(X509_STORE_unlock(files));
-    return is_found;
+    X509 *listed = list_count == 1 ? find_listed(store, list) : NULL;
+    if (listed != NULL)
+        X509_STORE_CTX_set_current_cert(store, listed);
+    return listed != NULL;
 }
 
 /* OpenSSL alone does not count anyExtendedKeyUsage as a usage (RFC 5280, 4.2.1.12). */
@@ -361,7 +388,8 @@ static int conclude(X509_STORE_CTX *store, int error, const struct rpc__tls_rule
                     bool is_etcd, char *ret_reason) {
     if (error == X509_V_OK)
         error = check_revocations(store);
-    if (error == X509_V_OK && is_etcd && !rules->is_server && has_sent_listed_serial(store))
+    if (error == X509_V_OK && rules->accepts_as_etcd && !rules->is_server &&
+        has_sent_listed_serial(store))
         error = X509_V_ERR_CERT_REVOKED;
     if (error == X509_V_OK)
         return check_names(X509_STORE_CTX_get0_cert(store), rules, is_etcd, ret_reason);
@@ -369,16 +397,22 @@ static int conclude(X509_STORE_CTX *store, int error, const struct rpc__tls_rule
     return error;
 }
 
-/* A certificate must pass all of OpenSSL's rules or all of etcd's, and never a mix. Where etcd's do
- * not apply, they still tell an unknown CA from a trusted one that OpenSSL has failed to match. */
+/* Tells a trusted CA that OpenSSL has failed to match from an unknown one. */
+static bool is_signed_by_trusted_ca(X509_STORE_CTX *store) {
+    X509 *culprit = X509_STORE_CTX_get_current_cert(store);
+    STACK_OF(X509) *cas =
+        culprit != NULL ? X509_STORE_CTX_get1_certs(store, X509_get_issuer_name(culprit)) : NULL;
+    bool is_signed = false;
+    for (int i = 0; i < sk_X509_num(cas) && !is_signed; i++)
+        is_signed = X509_verify(culprit, X509_get0_pubkey(sk_X509_value(cas, i))) == 1;
+    sk_X509_pop_free(cas, X509_free);
+    return is_signed;
+}
+
+/* A certificate must pass all of OpenSSL's rules or all of etcd's, and never a mix. */
 static int retry_as_etcd(X509_STORE_CTX *store, int first_error, const struct rpc__tls_rules *rules,
                          char *ret_reason) {
-    X509 *leaf = X509_STORE_CTX_get0_cert(store);
-    if (!rules->accepts_as_etcd && failure_of(first_error, leaf, rules->is_server) != untrusted)
-        return first_error;
     int error = rpc__tls_etcd_verify(store, usage_of(rules->is_server));
-    if (error == X509_V_OK && !rules->accepts_as_etcd)
-        error = X509_V_ERR_AKID_SKID_MISMATCH;
     if (error == X509_V_ERR_UNSPECIFIED ||
         (error != X509_V_OK && first_error == X509_V_ERR_CERT_REJECTED))
         return first_error;
@@ -387,8 +421,13 @@ static int retry_as_etcd(X509_STORE_CTX *store, int first_error, const struct rp
 
 int rpc__tls_verify(X509_STORE_CTX *store, const struct rpc__tls_rules *rules,
                     char ret_reason[static RPC__REASON_BYTES_MAX]) {
-    int error = conclude(store, check_chain(store), rules, false, ret_reason);
-    if (error != X509_V_OK && error != X509_V_ERR_CERT_REVOKED)
+    int error = check_chain(store);
+    if (!rules->accepts_as_etcd &&
+        failure_of(error, X509_STORE_CTX_get0_cert(store), rules->is_server) == untrusted &&
+        is_signed_by_trusted_ca(store))
+        error = X509_V_ERR_AKID_SKID_MISMATCH;
+    error = conclude(store, error, rules, false, ret_reason);
+    if (rules->accepts_as_etcd && error != X509_V_OK && error != X509_V_ERR_CERT_REVOKED)
         error = retry_as_etcd(store, error, rules, ret_reason);
     ERR_clear_error(); /* a signature that failed in another chain would fail the next read */
     X509_STORE_CTX_set_error(store, error);

@@ -91,7 +91,7 @@ ONLY_ETCD = {
     "CA renewed with another key ID": ({"root.key_id": der(4, b"new"), "leaf.issuer_id": sequence(der(0x80, b"old"))},
                                        UNMATCHED),
     "two intermediates of one name": ({**MIDDLE, "twin.name": "middle {}", "twin.holder": "twin",
-                                       "sent": ["twin", "middle"]}, UNMATCHED),
+                                       "sent": ["twin", "middle"]}, UNTRUSTED),
     "two roots of one name": ({"twin.holder": "twin", "twin.issuer": "twin", "trusted": ["twin", "root"]}, UNMATCHED),
     "expired trusted copy of the intermediate": ({**MIDDLE, "old.name": "middle {}", "old.holder": "middle",
                                                   "old.dates": PAST, "trusted": ["old", "root"]}, "has expired"),
@@ -131,7 +131,6 @@ ONLY_OPENSSL = {
     "wildcard over an excluded name": {"root.name_constraints": excludes(dns("a.example.org")),
                                        "leaf.sans": sans(dns("*.example.org"))},
     "URN under constraints": {"root.name_constraints": permits(dns("example.org")), "leaf.sans": sans(uri("urn:a:b"))},
-    "serial that another CA has revoked": {"leaf.serial": REVOKED_SERIAL},
 }
 
 NEITHER = {

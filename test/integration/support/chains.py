@@ -149,12 +149,13 @@ def ca_file(folder, chains):
     return path
 
 
-def revocation_list(folder, serial):
-    """It is from a CA that no chain has."""
+def revocation_list(folder, serial, *extensions, issuer="other"):
+    """By default it is from a CA that no chain has. The extensions are those of its entry."""
     key = _key("SECP256R1", "root")
     algorithm, arguments = _signing(key)
     date = der(24, NOW[0].encode())
-    body = sequence(integer(1), algorithm, name("other"), date, sequence(sequence(integer(serial), date)))
+    entry = sequence(integer(serial), date, sequence(*extensions) if extensions else b"")
+    body = sequence(integer(1), algorithm, name(issuer), date, sequence(entry))
     path = folder / "revoked.der"
     path.write_bytes(sequence(body, algorithm, der(3, b"\0", key.sign(body, *arguments))))
     return path
