@@ -10,7 +10,7 @@ set(area_backup "backup|lineage|lost_cluster")
 # cmd/phalanx
 set(area_cli "^(cli|access|doctor|inspect|load|recipes)$|^cli_|undo|import|export")
 # src/raft, src/replica, src/peers, src/members, src/gossip, src/bootstrap, src/lifecycle
-set(area_cluster "^(any_node|bootstrap|catch_up|chaos|cli_cluster|cli_quorum|copies|discovery|dns|failover|identity|laptop|long_names|mesh|ok_to_stop|partition|pause|restart|rolling|shutdown|soak|strangers|wiped)$|member")
+set(area_cluster "^(any_node|bootstrap|catch_up|chaos|cli_cluster|cli_quorum|copies|discovery|dns|failover|harmless_faults|identity|laptop|long_names|mesh|ok_to_stop|partition|pause|restart|rolling|shutdown|soak|strangers|wiped)$|member")
 # deploy, scripts, docs, cmd/server/settings
 set(area_deploy "^(deploy|deploy_sizes|docs|etcd_flags|listeners|package|release|run|settings|statefulset|verify)$|chart|helm")
 # src/rpc/etcd, src/etcd_data, cmd/server/settings/etcd
@@ -24,7 +24,7 @@ set(area_recovery "ownership|recover|restore|rebuild|repair|cut_short|startup|fr
 # src/auth, src/pki, src/rpc/transport
 set(area_security "^(access|audit|compromise|listeners|protections|secrets|strangers)$|auth|tls|token|credentials|permissions|cluster_key|key_rotation")
 # src/store, src/runtime
-set(area_storage "crash|damage|defragment|disk|powercut|repair|stored_data")
+set(area_storage "crash|damage|defragment|disk|powercut|repair|sandbox|stored_data|transient_errors")
 
 function(phalanx_areas_of test ret_areas)
   string(REGEX REPLACE "^integration/|_test$" "" name ${test})

@@ -242,8 +242,8 @@ static enum status open_path(struct store_env *env, struct store_directory *dire
                                         "%s/data.mdb: %s (%s)", name, mdb_strerror(result),
                                         mdb_version(NULL, NULL, NULL));
     measure_pages(env);
-    status = remove_lock(lock_file);
-    return status != STATUS_OK ? status : finish_open(env, directory, name, path);
+    (void)remove_lock(lock_file); /* the next opening tries again */
+    return finish_open(env, directory, name, path);
 }
 
 enum status store__env_open(struct store_directory *directory, const char *name,

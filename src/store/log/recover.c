@@ -3,7 +3,9 @@
 #include "store/internal.h"
 
 #include "base/plant.h"
+#include "os/logger.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -173,7 +175,10 @@ static enum status open_segment(struct recovery *r) {
 static enum status remove_other(void *context, const char *folder, uint64_t number) {
     const struct store_segments *segments = context;
     bool is_ours = number >= segments->first && number <= segments->newest;
-    return is_ours ? STATUS_OK : store__segment_remove(folder, number);
+    if (!is_ours && store__segment_remove(folder, number) != STATUS_OK)
+        log_warn("cannot remove an unused log segment; the next start tries again",
+                 log_u64("segment", number), log_text("reason", strerror(errno)));
+    return STATUS_OK;
 }
 
 enum status store__log_segments_open(struct store_log *log, struct store_directory *directory) {

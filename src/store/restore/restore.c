@@ -95,7 +95,7 @@ enum status store_restore_new_scratch(struct store_restore **ret_restore) {
         if (status == STATUS_OK)
             status = store__build_init(&restore->build, directory, ".");
         enum status removed = store__store_remove(path); /* the open file needs no name */
-        status = status == STATUS_OK ? removed : status;
+        (void)removed;                                   /* on NFS, an empty folder stays */
         store_directory_close(directory);
     }
     if (status == STATUS_OK)

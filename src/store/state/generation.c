@@ -1,4 +1,5 @@
 /* The folders of the states. One state is current, and the log says which. */
+#include "os/logger.h"
 #include "store/internal.h"
 
 #include <dirent.h>
@@ -6,6 +7,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* The prefix of a state's folder that could not be removed. */
+#define LEFTOVER "leftover-"
 
 void store__state_name(uint64_t generation, char ret_name[STORE_STATE_NAME_BYTES]) {
     if (generation == 0)
@@ -70,12 +74,34 @@ enum status store__state_exists(const struct store_directory *directory, bool *r
     return status;
 }
 
+/* NFS and FUSE keep a deleted file under a hidden name while it is open, so its folder cannot be
+ * removed yet. The folder is renamed then, because its name would count as a state. */
 enum status store__state_remove(const struct store_directory *directory, uint64_t generation) {
     char name[STORE_STATE_NAME_BYTES];
     char path[PATH_MAX];
     store__state_name(generation, name);
     enum status status = store__directory_join(directory, name, path);
-    return status == STATUS_OK ? store__store_remove(path) : status;
+    if (status != STATUS_OK || store__store_remove(path) == STATUS_OK)
+        return status;
+    log_warn("cannot remove an unused state yet; the next start or snapshot tries again",
+             log_text("folder", name), log_text("reason", strerror(errno)));
+    char new_name[sizeof LEFTOVER + STORE_STATE_NAME_BYTES];
+    char new_path[PATH_MAX];
+    (void)snprintf(new_name, sizeof new_name, LEFTOVER "%s", name);
+    status = store__directory_join(directory, new_name, new_path);
+    return status == STATUS_OK && rename(path, new_path) != 0 ? STATUS_IO : status;
+}
+
+static void remove_leftovers(const struct store_directory *directory, DIR *listing) {
+    char path[PATH_MAX];
+    uint64_t generation;
+    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;)
+        if (strncmp(entry->d_name, LEFTOVER, strlen(LEFTOVER)) == 0 &&
+            is_state(entry->d_name + strlen(LEFTOVER), &generation) &&
+            store__directory_join(directory, entry->d_name, path) == STATUS_OK &&
+            store__store_remove(path) != STATUS_OK)
+            log_warn("cannot remove an unused state; delete this folder to free its space",
+                     log_text("folder", entry->d_name), log_text("reason", strerror(errno)));
 }
 
 enum status store__state_prepare(const struct store_directory *directory, uint64_t generation) {
@@ -109,7 +135,7 @@ enum status store__state_current(const struct store_directory *directory, uint64
 }
 
 /* Removing folders while listing them is safe: each was just seen, and the next start removes any
- * that the listing missed. */
+ * that the listing missed. A state that stays only takes space, as it does after a crash. */
 enum status store__state_remove_others(struct store_directory *directory, uint64_t generation,
                                        bool *ret_has_removed) {
     DIR *listing = opendir(store__directory_root(directory));
@@ -118,13 +144,13 @@ enum status store__state_remove_others(struct store_directory *directory, uint64
     enum status status = STATUS_OK;
     if (!listing)
         return STATUS_IO;
-    while (status == STATUS_OK && next_state(listing, &other))
-        if (other != generation) {
-            status = store__state_remove(directory, other);
-            has_removed = true;
-        }
+    remove_leftovers(directory, listing);
+    rewinddir(listing);
+    while (next_state(listing, &other))
+        if (other != generation)
+            has_removed |= store__state_remove(directory, other) == STATUS_OK;
     (void)closedir(listing); /* only read from */
-    if (status == STATUS_OK && has_removed)
+    if (has_removed)
         status = store__directory_sync(store__directory_root(directory));
     *ret_has_removed = has_removed;
     return status;
