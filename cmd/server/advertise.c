@@ -31,7 +31,9 @@ void server__fill_etcd_member(const struct server *s, struct node_status *status
         0; /* a voter of a converted cluster is a learner only until it has caught up */
     if (status->role == NODE_LEARNER)
         (void)lifecycle_etcd_roles(s->lifecycle, &own, &roles);
-    status->is_etcd_learner = status->role == NODE_LEARNER && !is_joining &&
-                              !(roles & NODE_ETCD_VOTER) &&
-                              !members_is_to_vote(s->members, status->identity);
+    status->is_etcd_learner =
+        status->role == NODE_LEARNER && !is_joining && !(roles & NODE_ETCD_VOTER) &&
+        !health_awaits_promotion(status, replica_configuration(s->replica),
+                                 members_is_to_vote(s->members, status->identity),
+                                 s->status.awaits_promotion);
 }
