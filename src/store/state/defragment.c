@@ -75,6 +75,8 @@ static enum status begin(struct store_defragment *d, uint64_t generation) {
         status = store__directory_join(d->directory, FOLDER, d->copy_path);
     if (status == STATUS_OK)
         status = store__store_remove(d->copy_path);
+    if (status == STATUS_IO && errno == ENOTEMPTY) /* the files of a store are gone */
+        status = STATUS_OK;
     if (status == STATUS_OK)
         status = make_space(d->source->env);
     return status == STATUS_OK ? open_target(d) : status;
