@@ -20,6 +20,20 @@ bool health_awaits_promotion(const struct node_status *status,
     return is_to_vote || (was_awaiting && status->is_promoting);
 }
 
+raft_index health_peer_progress(const struct node_report *report) {
+    raft_index highest = 0;
+    for (size_t i = 0; i < report->member_count; i++) {
+        const struct node_member *peer = &report->members[i];
+        const struct node_log *log = &peer->digest.log;
+        if (peer->is_self || !peer->is_voter || !peer->is_connected || !peer->digest.is_ready)
+            continue;
+        if (log->applied >= log->last || peer->digest_age_ms > REACH_MS_MIN)
+            return UINT64_MAX;
+        highest = log->applied > highest ? log->applied : highest;
+    }
+    return highest;
+}
+
 bool health_is_reachable(const struct node_member *peer, uint64_t election_timeout_ms) {
     return peer->is_connected &&
            (peer->silent_ms <= election_timeout_ms || peer->silent_ms <= REACH_MS_MIN);

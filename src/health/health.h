@@ -126,6 +126,10 @@ bool health_awaits_promotion(const struct node_status *status,
                              const struct raft_configuration *members, bool is_to_vote,
                              bool was_awaiting);
 
+/* The highest applied index among the other voters that are reachable and ready. UINT64_MAX: one of
+ * them has applied its whole log, or its digest is too old to tell. 0: there is none. */
+raft_index health_peer_progress(const struct node_report *report);
+
 /* Whether a peer counts as reachable. A silent connection does not, even if it is still open. */
 bool health_is_reachable(const struct node_member *peer, uint64_t election_timeout_ms);
 

@@ -6,7 +6,7 @@
 
 /* Watchers then resume on another node. */
 static bool refuses(const struct replica *r) {
-    return r->is_stopping || r->gate.has_lagged;
+    return r->is_stopping || r->is_removed || r->gate.has_lagged;
 }
 
 static void answer(struct replica *r, struct replica_history *history) {
@@ -57,7 +57,7 @@ static void answer_histories(struct replica *r) {
 static bool is_caught_up(struct replica *r, const struct replica_catch_up *catch_up) {
     bool is_applied = kv_machine_meta(r->machine)->applied_index >= catch_up->index;
     return (is_applied && !replica__awaits_freeing(r, catch_up->physical_revision)) ||
-           r->is_stopping || PLANTED(answer_before_applied) ||
+           r->is_stopping || r->is_removed || PLANTED(answer_before_applied) ||
            catch_up->cluster_id != r->config.identity.cluster_id;
 }
 

@@ -40,9 +40,13 @@ struct replica_gate {
     uint64_t led_at_ms;       /* when it last had a leader */
     bool covers_gap;          /* the request was made after the last such time */
     raft_index leader_commit; /* as of the leader's last message */
-    raft_index goal; /* an earlier commit index of the leader, which this node has to reach */
-    uint64_t lag_ms; /* for how long it has tried */
-    bool has_lagged; /* that took too long, and it has not caught up since */
+    raft_index goal;      /* an earlier commit index of the leader, which this node has to reach */
+    uint64_t lag_ms;      /* for how long it has tried */
+    uint64_t outpaced_ms; /* the part of that time in which another member kept up */
+    bool has_lagged;      /* that part was too long, and it has not caught up since */
+    raft_index peer_progress;  /* a peer that applies more than this makes progress */
+    bool are_peers_stalled;    /* at the last report, no other member kept up */
+    uint64_t slow_until_at_ms; /* until then, the whole cluster counts as slow */
 };
 
 /* The disk counts as full when it has less space than two of the largest entries take. */
@@ -188,6 +192,7 @@ struct replica {
     uint64_t published_ms;
     bool published_ready; /* is_ready as last published */
     bool is_status_dirty;
+    bool is_removed;
     bool is_stopping;
     uint64_t stop_deadline_ms;
     uint64_t handover_deadline_ms; /* a stopping leader gives up its attempts to transfer then */
@@ -206,7 +211,7 @@ void replica__requests_expire(struct replica *r);
 void replica__request_done(struct replica *r, struct replica_request *request,
                            const struct kv_response *response);
 bool replica__requests_is_idle(const struct replica *r);
-/* The server stops: answer every request that is left. */
+/* The server stops, or was removed: answer every request that is left. */
 void replica__requests_abandon(struct replica *r);
 
 /* The entry that carried this request was truncated. */

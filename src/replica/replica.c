@@ -326,6 +326,8 @@ void replica_run(struct replica *r, uint64_t now_ms, struct replica_events *even
     watch_leader(r);
     replica__housekeep(r);
     replica__reads_answer(r);
+    if (r->is_removed && raft_status(r->raft)->role != RAFT_LEADER)
+        replica__requests_abandon(r);
     replica__leases_keep(r);
     if (replica__gate_opens(r))
         step_all(r, &r->gate.events);
@@ -384,6 +386,10 @@ bool replica_all_support(const struct replica *r, unsigned format) {
 
 void replica_set_successor(struct replica *r, raft_id member) {
     r->successor = member;
+}
+
+void replica_set_removed(struct replica *r, bool is_removed) {
+    r->is_removed = is_removed;
 }
 
 void replica_set_writes(struct replica *r, enum node_writes writes) {

@@ -443,6 +443,13 @@ void replica_send_state(struct replica *replica, raft_id member, raft_index inde
  * behind it, which would free disk space, wait with it. Same thread. */
 void replica_set_quorum_space(struct replica *replica, enum node_space space);
 
+/* health_peer_progress(), about once a second. A node that lags sends its clients away only while
+ * this index rises or is UINT64_MAX, because only then another member does better. Same thread. */
+void replica_set_peer_progress(struct replica *replica, raft_index applied_index);
+
+/* No leader responds to a removed node, so it refuses whatever would wait for one. Same thread. */
+void replica_set_removed(struct replica *replica, bool is_removed);
+
 /* The newest format of commands (kv_format_of_version) that all members know; the newest of all
  * until set. A leader refuses a write that needs a newer one. What it can do without, it does only
  * if the format is certain: all members have told their version. Same thread. */

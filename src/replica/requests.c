@@ -580,6 +580,8 @@ void replica__requests_abandon(struct replica *r) {
     TAILQ_CONCAT(&r->waiting, &r->reading, link);
     while ((request = TAILQ_FIRST(&r->waiting))) {
         TAILQ_REMOVE(&r->waiting, request, link);
-        refuse(r, request, STATUS_UNAVAILABLE, "the server is stopping");
+        refuse(r, request, STATUS_UNAVAILABLE,
+               r->is_removed ? "this member was removed from its cluster: use another member"
+                             : "the server is stopping");
     }
 }

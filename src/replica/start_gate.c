@@ -9,16 +9,22 @@
  * only once it has applied a read index, after its start, a lag, or a long leaderless time. */
 #include "replica/internal.h"
 
-/* In election timeouts. All members wait for the flushes of a large entry at the same time. */
+/* In election timeouts. All members wait for the flushes of a large entry at the same time, and all writes wait for a leader that stands still. */
 #define LAG_TIMEOUTS 3
-#define LARGE_ENTRY_LAG_TIMEOUTS 12
+#define SHARED_LAG_TIMEOUTS 12
+
+/* Members with equally slow disks take turns in stalling. After all have stalled together, the longer limit applies for this long. */
+#define SLOW_CLUSTER_TIMEOUTS 120
+
+/* After so many, a node is unready even if no other member does better. It keeps its watches. */
+#define HUNG_TIMEOUTS 30
 
 static bool is_open(const struct replica *r) {
     return r->has_past || r->is_stopping;
 }
 
 bool replica__gate_holds(struct replica *r, struct replica_event *event) {
-    bool is_history = event->kind == REPLICA_HISTORY && !r->gate.has_lagged;
+    bool is_history = event->kind == REPLICA_HISTORY && !r->gate.has_lagged && !r->is_removed;
     if (is_open(r) || (!is_history && event->kind != REPLICA_SNAPSHOT))
         return false;
     STAILQ_INSERT_TAIL(&r->gate.events, event, link);
@@ -41,6 +47,12 @@ void replica__gate_confirmed(struct replica *r, const struct raft_read *read) {
         r->gate.index = read->index;
 }
 
+void replica_set_peer_progress(struct replica *r, raft_index applied_index) {
+    r->gate.are_peers_stalled =
+        applied_index != UINT64_MAX && applied_index <= r->gate.peer_progress;
+    r->gate.peer_progress = applied_index != UINT64_MAX ? applied_index : r->commit_to;
+}
+
 /* A node keeps up while its log reaches the leader's commit index in time, and applying does not
  * stand still. A node that applies too slowly soon takes no more appends, so its log lags too. */
 static bool lags(struct replica *r, uint64_t passed_ms) {
@@ -48,13 +60,17 @@ static bool lags(struct replica *r, uint64_t passed_ms) {
     bool is_large = kv_machine_is_applying(r->machine);
     bool applies = r->has_progressed || kv_machine_meta(r->machine)->applied_index >= r->commit_to;
     gate->lag_ms += passed_ms;
+    gate->outpaced_ms += gate->are_peers_stalled ? 0 : passed_ms;
     if (applies && (r->commit_to >= gate->goal || is_large)) {
         raft_index commit = raft_status(r->raft)->commit_index;
         gate->goal = commit > gate->leader_commit ? commit : gate->leader_commit;
-        gate->lag_ms = 0;
+        gate->lag_ms = gate->outpaced_ms = 0;
     }
-    return gate->lag_ms > (is_large ? LARGE_ENTRY_LAG_TIMEOUTS : LAG_TIMEOUTS) *
-                              r->config.raft.election_timeout_ms;
+    uint64_t timeout_ms = r->config.raft.election_timeout_ms;
+    if (gate->lag_ms - gate->outpaced_ms > LAG_TIMEOUTS * timeout_ms)
+        gate->slow_until_at_ms = r->now_ms + SLOW_CLUSTER_TIMEOUTS * timeout_ms;
+    bool is_shared = is_large || replica_leads(r) || r->now_ms < gate->slow_until_at_ms;
+    return gate->outpaced_ms > (is_shared ? SHARED_LAG_TIMEOUTS : LAG_TIMEOUTS) * timeout_ms;
 }
 
 /* After a short gap, such as a leadership transfer, followers are ready again at once. */
@@ -62,11 +78,12 @@ void replica__gate_watch_leader(struct replica *r, bool is_led) {
     struct replica_gate *gate = &r->gate;
     uint64_t gap_ms = r->now_ms - gate->led_at_ms, timeout_ms = r->config.raft.election_timeout_ms;
     bool is_lagging = is_led && lags(r, least(gap_ms, timeout_ms));
-    if (gap_ms > timeout_ms || is_lagging)
+    bool is_behind = is_lagging || gate->lag_ms > HUNG_TIMEOUTS * timeout_ms;
+    if (gap_ms > timeout_ms || is_behind)
         gate->is_current = gate->covers_gap = false;
     if (is_led)
         gate->led_at_ms = r->now_ms;
-    gate->is_current |= replica_leads(r) && !is_lagging;
+    gate->is_current |= replica_leads(r) && !is_behind;
     gate->has_lagged = is_lagging || (gate->has_lagged && is_led && !gate->is_current);
 }
 
@@ -88,7 +105,7 @@ bool replica__gate_opens(struct replica *r) {
         gate->covers_shown = is_shown;
         gate->covers_gap = true;
     }
-    return is_open(r) || gate->has_lagged;
+    return is_open(r) || gate->has_lagged || r->is_removed;
 }
 
 static enum status stop_at_auth_change(void *context, const struct raft_entry *entry) {

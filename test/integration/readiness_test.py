@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What probes, systemd and alerts learn about a cluster whose members come and go."""
 
+import contextlib
 import re
 import socket
 import time
@@ -9,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from support import bulk, expect, main, test
 from support.as_etcd import Node, request
 from support.client import CallFailed, insist
+from support.preload import preloading
 from support.story import patient, wait_until
 from support.watch import Follower
 
@@ -141,6 +143,40 @@ def phalanx_etcd_logs_what_tools_wait_for(story):
     node = Node(story)
     node.server.wait_for_log("ready to serve client requests")
     node.put("key", "value")
+
+
+SLOW_FLUSHES = """
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int fdatasync(int fd) {
+    char link[32], path[4096] = "";
+    sprintf(link, "/proc/self/fd/%d", fd);
+    readlink(link, path, sizeof path - 1);
+    while (strstr(path, "/state/") && access(getenv("STALL_FILE"), F_OK) == 0) usleep(20000);
+    return syscall(SYS_fdatasync, fd);
+}
+"""
+
+
+@test
+def a_single_node_keeps_its_watches_during_a_slow_flush(story):
+    stall = story.directory / "stall"
+    node = story.server(TICK_MS=100, ELECTION=10, MEMORY_MB=128, STALL_FILE=stall,
+                        **preloading(story, SLOW_FLUSHES)).start()
+    watch, client = bulk.watch(story, node), node.client()
+    stall.touch()
+    with contextlib.suppress(CallFailed):
+        for number in range(500):
+            client.put(f"large/{number}", b"." * 500_000)  # the last one times out after five election timeouts
+    status = node.status()
+    expect(status.applied_index < status.commit_index, "the flush has not stalled the node")
+    expect(node.http("/ready")[0] == 200, node.http("/ready"))
+    stall.unlink()
+    node.put("k/1", "1")
+    expect(watch.next().events)
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
 #define ELECTION_MS UINT64_C(1000)
 #define NOTICE_MS (7 * ELECTION_MS)
 #define FAULT_MS (2 * NOTICE_MS)
+#define HUNG_MS (30 * ELECTION_MS)
 
 enum cause { NO_APPENDS, HUNG_LOG, HUNG_STATE, CAUSE_COUNT };
 
@@ -24,14 +25,18 @@ static void expect_others_ready(const struct node *except, uint64_t ms) {
         world_fail("a healthy member is unready, or has ended its watch");
 }
 
-/* Fills both memtables, so that entries wait for a flush. */
-static void load_in_bulk(const struct node *except) {
+static enum status put_in_bulk(void) {
     static const uint8_t value[64 * KIB];
     const struct kv_request request = {.operation = KV_PUT,
                                        .key = bytes_of_text("bulk"),
                                        .value = bytes_of(value, sizeof value)};
+    return clients_write(&request);
+}
+
+/* Fills both memtables, so that entries wait for a flush. */
+static void load_in_bulk(const struct node *except) {
     for (int i = 0; i < 12; i++) {
-        CHECK(clients_write(&request) == STATUS_OK);
+        CHECK(put_in_bulk() == STATUS_OK);
         expect_others_ready(except, 10);
     }
 }
@@ -54,6 +59,27 @@ static bool looks_healthy(const void *context) {
     const struct node *node = context;
     return is_ready(node) || node->is_watched ||
            health_passes(HEALTH_PROBE_ETCD_LINEARIZABLE_READ, &node->status);
+}
+
+static bool is_outpaced(const struct node *node) {
+    FOR_EACH_NODE (other)
+        if (other->replica && other->status.applied_index > node->status.applied_index)
+            return true;
+    return false;
+}
+
+/* The members stall at different entries, and nobody does better than those that got furthest. A
+ * disk that stays hung must still show in the probes. */
+static void stall_all_flushes(void) {
+    FOR_EACH_NODE (node)
+        node->disk.flushes_at_us = world.now_us + 1000 * (10 * HUNG_MS);
+    for (int timeout_count = 0; timeout_count < 12;)
+        timeout_count += put_in_bulk() != STATUS_OK;
+    world_elapse(HUNG_MS + NOTICE_MS);
+    FOR_EACH_NODE (node)
+        if (node->replica && (is_ready(node) || !(node->is_watched || is_outpaced(node))))
+            world_fail("n%zu is ready on a hung disk, or has ended its watch in vain",
+                       node->number);
 }
 
 void lag_run(void) {
@@ -82,4 +108,5 @@ void lag_run(void) {
         world_fail("n%zu is not ready once it has caught up, or before", victim->number);
     clients_watch(victim);
     expect_others_ready(NULL, NOTICE_MS);
+    stall_all_flushes();
 }

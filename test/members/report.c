@@ -102,6 +102,7 @@ void report_make(struct node *node) {
     report->quorum = tolerance_of(members, is_reachable, report).quorum;
     replica_set_quorum_space(node->replica,
                              health_cluster_space(report, members, node->status.leader).quorum);
+    replica_set_peer_progress(node->replica, health_peer_progress(report));
     place_leader(node);
     struct node_digest *digest = world_copy(&report->members[0].digest, sizeof *digest);
     FOR_EACH_NODE (peer)
