@@ -234,8 +234,8 @@ def an_unrelated_older_cluster_deletes_nothing_even_after_a_recovery(story):
     older.save("theirs")
     sh = Site(story)
     write(sh, "put c/a 1")
-    sh.save("ours")
     write(sh, "put c/b 1")
+    sh.save("ours")
     sh.ok(*once(out))
     bump = "-bump-revision", "1000000000", "-mark-compacted"
     for step in lambda: None, lambda: write(older, "put c/a again"), lambda: older.replace("theirs", *bump):
@@ -243,8 +243,9 @@ def an_unrelated_older_cluster_deletes_nothing_even_after_a_recovery(story):
         older.fails(UNAVAILABLE, *once(out), says=["all files stay"])
         expect(files_in(out) == {"a": "1", "b": "1"})
     sh.replace("ours", *bump)
+    write(sh, "delete c/a")  # the oldest key goes before the mirror connects
     sh.ok(*once(out))
-    expect(files_in(out) == {"a": "1"})
+    expect(files_in(out) == {"b": "1"})
 
 
 @test

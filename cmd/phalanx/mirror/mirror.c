@@ -150,7 +150,7 @@ static enum cli_exit verify_source(struct mirror *m) {
     struct mirror_source *now = &m->reader.source;
     bool is_doubtful = m->tree.deleted_count > 0 && !(m->is_trusted && m->reader.is_continuous);
     bool is_known = now->cluster_id == known->cluster_id && now->revision >= known->mod_revision &&
-                    known->oldest_mod_revision != 0;
+                    known->oldest[0].mod_revision != 0;
     now->first_at_ms = is_known ? known->first_at_ms : 0;
     now->first_revision = is_known ? known->first_revision : 0;
     enum cli_exit end = is_doubtful || (!is_known && now->mod_revision != 0)

@@ -87,7 +87,7 @@ struct scan {
 };
 
 static enum cli_exit stage_pages(struct mirror_reader *r, struct scan *scan) {
-    for (int64_t oldest = INT64_MAX;;) {
+    for (;;) {
         const struct kv_item *item = NULL;
         enum cli_exit end = cli_pager_next(&scan->pager, &item);
         if (end == CLI_EXIT_OK && !is_same_cluster(r, &scan->pager.page))
@@ -98,9 +98,7 @@ static enum cli_exit stage_pages(struct mirror_reader *r, struct scan *scan) {
         scan->surviving_count += item->create_revision <= scan->previous_revision;
         r->size += 1 + item->value.len / KIB;
         count_key(r, item->key, 1);
-        mirror_source_add(&r->source, &r->known, item, item->create_revision < oldest);
-        if (item->create_revision < oldest)
-            oldest = item->create_revision;
+        mirror_source_add(&r->source, &r->known, item);
     }
 }
 
