@@ -56,7 +56,7 @@ def confirmations(programs, server, folder):
         (folder / "git/app.conf").write_text(str(content))
         started_at = time.monotonic()
         done = subprocess.run([*phalanx, "push", folder / "git", "fleet/", "-wait", "2m", "-hosts", str(HOSTS), "-o",
-                               "json"], capture_output=True, check=True)
+                               "json"], stdout=subprocess.PIPE, check=True)
         return time.monotonic() - started_at, json.loads(done.stdout.splitlines()[0])["revision"]
 
     with contextlib.ExitStack() as stack:
@@ -71,7 +71,8 @@ def confirmations(programs, server, folder):
 
 
 def measure_fleet(programs, results):
-    with programs.phalanx("fleet") as server, tempfile.TemporaryDirectory() as folder:
+    """The mirrors write to memory, because real hosts do not share one disk with each other and the server."""
+    with programs.phalanx("fleet") as server, tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
         server.wait_until_open()
         durations_s, idle_writes = confirmations(programs, server, pathlib.Path(folder))
     median_s, max_s = statistics.median(durations_s), max(durations_s)

@@ -14,7 +14,7 @@ from systemd_host import start_hosts
 SITE = """server {{ listen 127.0.0.1:443 ssl; server_name site{number}; ssl_certificate /srv/site.pem;
   ssl_certificate_key /srv/site.key; {directive}; }}
 """
-SETUP = """install phalanx phalanx-server /usr/local/bin
+SETUP = """install phalanx phalanx-server /usr/bin
 systemd-run -u phalanx -E NODE_ID=a -E DATA_DIR=/srv/data -E GRPC_ADDR=127.0.0.1:9000 phalanx-server
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=site -keyout site.key -out site.pem
 phalanx context save web -addr 127.0.0.1:9000

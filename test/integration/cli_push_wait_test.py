@@ -62,7 +62,8 @@ def a_push_names_each_hosts_verdict_also_when_it_changes_nothing(story):
                      f"fragile: failed to reload revision {revision}\n  | a typo\n  | exit status 1\n", "2 of 3 hosts"):
             expect(line in said, line, said)
         report = fleet.reports()["strict"]
-        expect((report["revision"], report["target_revision"], report["output"].count("\n")) == (2, revision, 9), report)
+        expect((report["revision"], report["target_revision"]) == (2, revision), report)
+        expect(len(report["output"].splitlines()) == 10, report)
         strict.terminate()
         expect(strict.wait(60) == -signal.SIGTERM)
         fleet.wait_for("strict", None)
@@ -148,7 +149,8 @@ def two_mirrors_with_one_name_fail_a_push_but_a_successor_does_not(story):
     fleet.host("web")
     fleet.edit({"a": "1"})
     fleet.push(OK)
-    twin = Background(story, fleet.address, "mirror", "c/", "twin", "-report", "-hostname", "web").wait_for("its own -hostname")
+    twin = Background(story, fleet.address, "mirror", "c/", "twin", "-report", "-hostname", "web")
+    twin.wait_for("its own -hostname")
     expect("web: duplicate name" in fleet.push(ERROR))
     twin.terminate()
     fleet.wait_for("web", "loaded")
@@ -187,7 +189,8 @@ def unreadable_reports_and_wrong_flags_are_not_ignored(story):
         expect("odd: unknown" in fleet.push(GAVE_UP, "-wait", 0), value)
     for flags in "-hosts 2", "-wait 1m -hosts 0", "-wait 1m -dry-run":
         fleet.fails(USAGE, "push", str(fleet.folder), "c/", *flags.split(), says=["-wait"])
-    for prefix, flags in ("", "-report"), ("c/", "-report -once"), ("c/", "-hostname a"), ("c/", "-report -hostname a/b"):
+    for prefix, flags in (("", "-report"), ("c/", "-report -once"), ("c/", "-hostname a"),
+                          ("c/", "-report -hostname a/b")):
         fleet.fails(USAGE, "mirror", prefix, str(story.directory / "out"), *flags.split(), says=["-report"])
 
 
