@@ -187,8 +187,8 @@ static bool has_gap_at(const struct lifecycle *l, uint64_t at_ms) {
            at_ms > lifecycle__after_beats(l, l->backup->check.beat_at_ms, PAUSE_BEATS);
 }
 
-/* A cluster that was restored by hand surveys the archive before its first upload. Otherwise a drill
- * that ends early leaves a folder that cannot be told from a successor. */
+/* A cluster that was restored by hand surveys the archive before its first upload. Otherwise a
+ * drill that ends early leaves a folder that cannot be told from a successor. */
 static bool may_lack_predecessor(const struct lifecycle *l) {
     const struct node_source *source = &l->standing.source;
     return source->seal == 0 &&

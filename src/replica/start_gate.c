@@ -9,11 +9,13 @@
  * only once it has applied a read index, after its start, a lag, or a long leaderless time. */
 #include "replica/internal.h"
 
-/* In election timeouts. All members wait for the flushes of a large entry at the same time, and all writes wait for a leader that stands still. */
+/* In election timeouts. All members wait for the flushes of a large entry at the same time, and all
+ * writes wait for a leader that stands still. */
 #define LAG_TIMEOUTS 3
 #define SHARED_LAG_TIMEOUTS 12
 
-/* Members with equally slow disks take turns in stalling. After all have stalled together, the longer limit applies for this long. */
+/* Members with equally slow disks take turns in stalling. After all have stalled together, the
+ * longer limit applies for this long. */
 #define SLOW_CLUSTER_TIMEOUTS 120
 
 /* After so many, a node is unready even if no other member does better. It keeps its watches. */

@@ -1,4 +1,5 @@
-/* etcd's rules for certificates, on a chain of three. tls_chains_test.py compares them with etcd. */
+/* etcd's rules for certificates, on a chain of three. tls_chains_test.py compares them with
+ * etcd. */
 #include "rpc/transport/tls_etcd.h"
 
 #include <openssl/x509v3.h>
