@@ -192,9 +192,10 @@ static void move(struct rpc_dial *dial, const char *address) {
         rpc__timer_set(dial->queue, &dial->timer, 0);
 }
 
-static bool has_failed(const struct rpc_dial *dial) {
-    return grpc_channel_check_connectivity_state(dial->channel, 0) ==
-           GRPC_CHANNEL_TRANSIENT_FAILURE;
+/* After a timeout, gRPC 1.51 tries again at once, so the failure itself shows only for a moment. */
+static bool lacks_connection(const struct rpc_dial *dial) {
+    grpc_connectivity_state state = grpc_channel_check_connectivity_state(dial->channel, 0);
+    return state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_CONNECTING;
 }
 
 /* The peer closes a connection once its certificate has expired, or its CA is no longer trusted.
@@ -255,7 +256,7 @@ static void on_timer(struct rpc__timer *timer) {
     }
     if (dial->link == NULL) {
         open_link(dial);
-    } else if (dial->asking == ASKING_NOT && has_failed(dial)) {
+    } else if (dial->asking == ASKING_NOT && lacks_connection(dial)) {
         dial->asking = ASKING_NEXT;
         rpc_link_cancel(dial->link);
     }
