@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Members and the CLI use DNS names, and the name servers have faults."""
 
+import socket
 import subprocess
 import time
 
@@ -102,6 +103,19 @@ def a_member_keeps_an_address_during_an_outage_and_follows_a_change(story):
         b.settings["GRPC_ADDR"] = f"{ip}:{b.port.number}"
         b.launch(under=under)
         a.put("key", ip)
+
+
+@test
+def a_member_leaves_an_old_address_that_is_silent(story):
+    dns = NameServer(story)
+    cluster, under = named_cluster(story, dns, 2), resolving_with(story, dns)
+    dns.names = {"b.test": ["127.0.0.2"]}
+    with socket.create_server(("127.0.0.2", cluster["b"].port.number), backlog=0):
+        cluster["a"].launch(under=under)
+        wait_until(lambda: dns.queries.count("b.test") >= 6, 10, "three lookups")
+        dns.names["b.test"] = LOOPBACK
+        cluster["b"].launch(under=under)
+        cluster.wait_until_all_follow(seconds=5)
 
 
 @test

@@ -89,9 +89,8 @@ static grpc_channel *unresolved_channel_new(const char *failure) {
 }
 
 bool rpc__channel_is_outdated(grpc_channel *channel, const char *address, uint64_t version) {
-    grpc_connectivity_state state = grpc_channel_check_connectivity_state(channel, 0);
-    return state != GRPC_CHANNEL_READY && resolver_refresh(address, 0) != version &&
-           state != GRPC_CHANNEL_CONNECTING;
+    return grpc_channel_check_connectivity_state(channel, 0) != GRPC_CHANNEL_READY &&
+           resolver_refresh(address, 0) != version;
 }
 
 grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *credentials,
