@@ -95,13 +95,13 @@ static void release_request(struct rpc_call *call) {
 static void send_now(struct rpc_call *call) {
     const struct rpc__answer *answer = &call->answer;
     rpc__use_end(call, answer);
-    if (call->charge != NULL)
-        admission_await_client(&call->own_memory, clock_ms());
     if (call->on_answer != NULL) {
         call->on_answer(call->asker, answer);
         rpc__call_finish(call);
         return;
     }
+    if (call->charge != NULL)
+        admission_await_client(&call->own_memory, clock_ms());
     grpc_op ops[4];
     struct rpc__ending ending;
     size_t count = answer_ops(call, answer, ops);
