@@ -5,6 +5,9 @@
 /* Surveys run this many times as often while their result may change at any moment. */
 #define HURRY 6
 
+/* How long a stopped cluster of another label is reported. It may be a retired neighbor. */
+#define FOREIGNER_SHOWN_MS (UINT64_C(24) * 3600 * 1000)
+
 /* ---- An empty cluster ------------------------------------------------------------------------ */
 
 bool lifecycle__is_created(const struct lifecycle *l) {
@@ -46,7 +49,7 @@ static const struct node_archived *find_stopped_foreigner(struct lifecycle *l,
             lifecycle__fit(l, survey, cluster) != LIFECYCLE_FIT_FOREIGN)
             continue;
         uint64_t since_ms = silent_since(l, survey, cluster->facts.label);
-        if (since_ms == 0)
+        if (since_ms == 0 || l->now_ms >= since_ms + FOREIGNER_SHOWN_MS)
             continue;
         if (!lifecycle__is_quiet(l, cluster, since_ms))
             *is_pending = true;

@@ -61,6 +61,23 @@ static void directory_name_wins_over_the_default(void **state) {
     fixture_close(&f);
 }
 
+static void a_blank_log_becomes_a_new_node_unless_it_has_promised(void **state) {
+    struct log_fixture f = {.options = {.promise_note = "promise"}};
+    fixture_open(&f, *state);
+    raft_id before = f.summary.identity.id;
+    f.options.default_name = "second";
+    fixture_reopen(&f, *state);
+    assert_string_equal(f.summary.identity.name, "second");
+    assert_true(f.summary.identity.id != before);
+
+    assert_int_equal(store_log_note_write(f.log, bytes_of_text("promise"), bytes_of_text("1")),
+                     STATUS_OK);
+    f.options.default_name = "third";
+    fixture_reopen(&f, *state);
+    assert_string_equal(f.summary.identity.name, "second");
+    fixture_close(&f);
+}
+
 static void adopts_another_name_with_all_that_it_holds(void **state) {
     struct log_fixture f = {.options = {.name = "n1", .is_sole_voter = true}};
     fixture_open(&f, *state);
@@ -559,6 +576,7 @@ int main(int argc, char **argv) {
         TEST(knows_no_cluster_unless_it_is_the_sole_voter),
         TEST(each_start_stores_a_new_pair),
         TEST(directory_name_wins_over_the_default),
+        TEST(a_blank_log_becomes_a_new_node_unless_it_has_promised),
         TEST(adopts_another_name_with_all_that_it_holds),
         TEST(refuses_a_different_name_and_tells_its_own),
         TEST(refuses_to_begin_anew_where_a_state_is),
