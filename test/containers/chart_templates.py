@@ -88,6 +88,20 @@ def tells_unknown_members_from_none():
         expect(done.returncode == status, cli, done)
 
 
+def lists_the_pods_that_kubectl_scale_adds():
+    def settings(replicas):
+        objects = render(f"replicas={replicas}")
+        expect(spec_of(objects, "StatefulSet")["replicas"] == replicas)
+        return {one["name"]: one.get("value", "") for one in pod_of(objects)["containers"][0]["env"]}
+
+    for rendered, ordinal, api, wanted in ((3, 3, "echo 5", 5), (3, 3, "false", 4), (3, 0, "echo 1", 3),
+                                           (0, 0, "false", 3)):
+        script = (f"POD_NAME=phalanx-{ordinal}; . ./scaling.sh; wanted_replicas() {{ {api}; }}; "
+                  "complete_initial_cluster; printf %s $ETCD_INITIAL_CLUSTER")
+        listed = run("bash", "-c", script, cwd=ROOT / CHART / "scripts", env=settings(rendered))
+        expect(listed == settings(wanted)["ETCD_INITIAL_CLUSTER"], rendered, ordinal, api, listed)
+
+
 def works_as_a_copy(story):
     copy = shutil.copytree(ROOT / CHART, story.directory / "copy", symlinks=True)
     expect(spec_of(render("monitoring.rules=true,monitoring.podMonitor=true", chart=copy), "PrometheusRule")["groups"])
@@ -158,6 +172,7 @@ def chart_templates(story):
     lets_openshift_choose_the_user()
     keeps_etcds_endpoints_if_it_cannot_read_the_selector()
     tells_unknown_members_from_none()
+    lists_the_pods_that_kubectl_scale_adds()
     works_as_a_copy(story)
     gives_each_release_valid_names_of_its_own()
     sets_what_the_server_accepts(story)
