@@ -52,7 +52,7 @@ def use_peers(hosts):
     lines = manual.blocks("Run without UDP", "systemd", "ini")[0]
     for host in hosts:
         host.run(f"sed -i '/^SEEDS=/d; /^BOOTSTRAP_EXPECT=/d' {SETTINGS}; cat >>{SETTINGS}",
-                 lines.replace("node-1", host.name, 1))
+                 lines.replace("node-1", host.name, 1).replace("10.0.0.1", host.address, 1))
 
 
 def configured_hosts(story, count=3):
@@ -218,7 +218,7 @@ def a_setting_works_only_for_root_or_on_another_host(story):
     hosts = configured_hosts(story)
     start(hosts)
     host = hosts[0]
-    host.run(f"cp {SETTINGS} good.env; umask 077; phalanx keygen >/etc/phalanx/key")
+    host.run(f"grep -v ^BACKUP_KEY= {SETTINGS} >good.env; umask 077; phalanx keygen >/etc/phalanx/key")
     for line in ("GOSSIP_KEY_FILE=/etc/phalanx/key", "DATA_DIR=/srv/data", "GRPC_ADDR=10.0.0.2:9000"):
         name = line.partition("=")[0]
         host.run(f"cp good.env {SETTINGS}; echo {line} >>{SETTINGS}")

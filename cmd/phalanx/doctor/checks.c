@@ -70,7 +70,7 @@ static void check_response(struct doctor *d, const struct doctor_member *m) {
         failure_print(&p->action, "check the credentials, and that this is Phalanx 2.1 or later");
     else if (is_heard)
         failure_print(&p->action,
-                      "other members are still connected to it: check that it runs, and "
+                      "other members are still connected to it: check its ADVERTISE_ADDR, or "
                       "give -addr an address of it that works from this machine");
     else if (*m->name)
         failure_print(&p->action,
