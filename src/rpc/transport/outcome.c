@@ -98,7 +98,9 @@ static const char *unify_refusal(const char *text) {
         return text;
     if (strstr(text, "http1.x server"))
         return RPC__NEVER_SENT ": Trying to connect an http1.x server";
-    if (strstr(text, "tcp handshaker shutdown") || strstr(text, "connect() timed out"))
+    /* When gRPC gives up on a socket that is still connecting, the kernel may report a reset. */
+    if (strstr(text, "tcp handshaker shutdown") || strstr(text, "connect() timed out") ||
+        strstr(text, "connect to remote host: Connection reset"))
         return RPC__NEVER_SENT ": " TIMED_OUT;
     if (strstr(text, "Socket closed") || strstr(text, "Connection reset") ||
         strstr(text, "Broken pipe"))
