@@ -27,7 +27,8 @@ def spec_of(objects, kind):
 
 
 def refuses_wrong_values():
-    for value, reason in (("replicaCount=5", "replicaCount"), ("replicas=-1", "replicas"), ("plaintext=no", "plaintext"),
+    for value, reason in (("replicaCount=5", "replicaCount"), ("replicas=-1", "replicas"),
+                          ("plaintext=no", "plaintext"),
                           ("storage.size=8", "size"), ("spread.zones=yes", "zones"), ("backup.url=bucket", "url"),
                           ("backup.autoRestore=true", "need backup.url"), ("monitoring.rules=true", "podMonitor"),
                           ("backup.url=none,backup.autoRestore=true", "contradicts"),
