@@ -231,6 +231,13 @@ static bool has_timed_out(struct rpc_dial *dial) {
     return link->silent_ms >= limit_ms && rpc__congestion_is_silent(link->grpc, limit_ms);
 }
 
+/* A connection without a link proves nothing: another server may have taken the old IP address. */
+static bool has_moved(const struct rpc_dial *dial) {
+    if (dial->link == NULL)
+        return resolver_refresh(dial->channel_address, 0) != dial->lookup_version;
+    return rpc__channel_is_outdated(dial->channel, dial->channel_address, dial->lookup_version);
+}
+
 static void on_timer(struct rpc__timer *timer) {
     struct rpc_dial *dial = CONTAINER_OF(timer, struct rpc_dial, timer);
     if (dial->retired != NULL && clock_ms() - dial->retired_at_ms >= RETIRED_MS)
@@ -241,8 +248,7 @@ static void on_timer(struct rpc__timer *timer) {
         rpc__timer_set(dial->queue, timer, CREDENTIALS_MS);
         return;
     }
-    if (rpc__credentials_generation(dial->credentials) != dial->generation ||
-        rpc__channel_is_outdated(dial->channel, dial->channel_address, dial->lookup_version)) {
+    if (rpc__credentials_generation(dial->credentials) != dial->generation || has_moved(dial)) {
         char address[ADDRESS_BYTES_MAX];
         memcpy(address, dial->channel_address, sizeof address);
         move(dial, address);
