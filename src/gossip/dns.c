@@ -100,7 +100,8 @@ static void ask_all(struct dns *dns) {
     struct resolver_query queries[DNS_NAMES_MAX];
     for (size_t i = 0; i < dns->config.count; i++)
         queries[i].host = dns->questions[i].name.host;
-    resolver_look_up(queries, dns->config.count, dns->name_servers, dns->wake_fd);
+    resolver_look_up(queries, dns->config.count, dns->name_servers, RESOLVER_LOOKUP_MS_MAX,
+                     dns->wake_fd);
     for (size_t i = 0; i < dns->config.count && !atomic_load(&dns->is_stopping); i++)
         take_result(&dns->questions[i], &queries[i].result);
 }

@@ -69,7 +69,7 @@ static bool is_same(const struct resolver_result *a, const struct resolver_resul
 static void *look_up(void *context) {
     struct name *name = context;
     struct resolver_query query = {.host = name->host};
-    resolver_look_up(&query, 1, "", -1);
+    resolver_look_up_host(&query);
     pthread_mutex_lock(&lock);
     bool is_kept = query.result.failure && !query.result.is_absent && name->result.count > 0;
     if (!is_kept && !is_same(&name->result, &query.result)) {

@@ -1,16 +1,21 @@
-/* Blocking lookups through c-ares. */
+/* Blocking lookups through c-ares, and through NSS for names that it cannot find. */
 #include "os/clock.h"
 #include "resolver/resolver.h"
 
 #include <ares.h>
+#include <netdb.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* How long a query waits for one name server, and how often it is sent to each; the wait doubles
  * each time. */
 #define TRY_MS 1000
 #define TRIES 3
+
+/* A slow name server delays the query for each search domain in turn. */
+#define HOST_TIMEOUT_MS 60000
 
 bool resolver_has_ip(const struct resolver_result *result, const char *ip) {
     for (size_t i = 0; i < result->count; i++)
@@ -19,15 +24,15 @@ bool resolver_has_ip(const struct resolver_result *result, const char *ip) {
     return false;
 }
 
-static void take_node(const struct ares_addrinfo_node *node, struct resolver_result *result) {
+static void take_address(const struct sockaddr *address, struct resolver_result *result) {
     char text[INET6_ADDRSTRLEN] = "";
     const void *ip = NULL;
-    if (node->ai_family == AF_INET)
-        ip = &((const struct sockaddr_in *)(const void *)node->ai_addr)->sin_addr;
-    if (node->ai_family == AF_INET6)
-        ip = &((const struct sockaddr_in6 *)(const void *)node->ai_addr)->sin6_addr;
+    if (address->sa_family == AF_INET)
+        ip = &((const struct sockaddr_in *)(const void *)address)->sin_addr;
+    if (address->sa_family == AF_INET6)
+        ip = &((const struct sockaddr_in6 *)(const void *)address)->sin6_addr;
     if (ip && result->count < RESOLVER_IPS_MAX &&
-        ares_inet_ntop(node->ai_family, ip, text, sizeof text) && !resolver_has_ip(result, text))
+        ares_inet_ntop(address->sa_family, ip, text, sizeof text) && !resolver_has_ip(result, text))
         memcpy(result->ips[result->count++], text, sizeof text);
 }
 
@@ -35,7 +40,7 @@ static void on_response(void *context, int status, int timeouts, struct ares_add
     struct resolver_result *result = context;
     (void)timeouts;
     for (const struct ares_addrinfo_node *n = info ? info->nodes : NULL; n; n = n->ai_next)
-        take_node(n, result);
+        take_address(n->ai_addr, result);
     if (info)
         ares_freeaddrinfo(info);
     if (result->count > 0)
@@ -112,9 +117,9 @@ static int open_channel(const char *name_servers, ares_channel *ret_channel) {
 }
 
 void resolver_look_up(struct resolver_query *queries, size_t count, const char *name_servers,
-                      int cancel_fd) {
+                      uint64_t timeout_ms, int cancel_fd) {
     const struct ares_addrinfo_hints hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_DGRAM};
-    uint64_t end_at_ms = clock_ms() + RESOLVER_LOOKUP_MS_MAX;
+    uint64_t end_at_ms = clock_ms() + timeout_ms;
     ares_channel channel;
     int status = open_channel(name_servers, &channel);
     const char *failure = status == ARES_SUCCESS ? NULL : ares_strerror(status);
@@ -128,6 +133,33 @@ void resolver_look_up(struct resolver_query *queries, size_t count, const char *
            advance(channel, cancel_fd))
         continue;
     ares_destroy(channel); /* this fails the queries that are left */
+}
+
+/* A failure keeps the reason that `query` already has. */
+static void ask_nss(struct resolver_query *query) {
+    struct resolver_result found = {0};
+    struct addrinfo *infos = NULL;
+    if (getaddrinfo(query->host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &infos) != 0)
+        return;
+    for (const struct addrinfo *info = infos; info; info = info->ai_next)
+        take_address(info->ai_addr, &found);
+    freeaddrinfo(infos);
+    if (found.count > 0)
+        query->result = found;
+}
+
+void resolver_look_up_host(struct resolver_query *query) {
+    const char *choice = getenv("GRPC_DNS_RESOLVER");
+    if (choice && strcasecmp(choice, "native") == 0) {
+        query->result = (struct resolver_result){.failure = "getaddrinfo() found no address"};
+        ask_nss(query);
+        return;
+    }
+    uint64_t began_at_ms = clock_ms();
+    resolver_look_up(query, 1, "", HOST_TIMEOUT_MS, -1);
+    /* NSS asks the name servers again, so a silent one would delay the next lookup. */
+    if (query->result.failure && clock_ms() - began_at_ms < TRY_MS)
+        ask_nss(query);
 }
 
 bool resolver_accepts_servers(const char *name_servers) {

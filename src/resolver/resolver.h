@@ -1,4 +1,4 @@
-/* Turns host names into IP addresses, by /etc/hosts and DNS. Any thread may call these functions.
+/* Turns host names into IP addresses, by /etc/hosts, DNS and NSS. It is thread-safe.
  *
  * gRPC gets only the addresses. Its own resolver cancels a lookup when the first name server times
  * out, and pauses for up to two minutes after failures. Its alternative, getaddrinfo(), waits 5 s
@@ -14,7 +14,7 @@
 /* Further addresses of a name are ignored. */
 #define RESOLVER_IPS_MAX ((size_t)64)
 
-/* A lookup that takes longer has failed. */
+/* How long a caller that has other work should wait for a lookup. */
 #define RESOLVER_LOOKUP_MS_MAX 8000
 
 struct resolver_result {
@@ -36,7 +36,11 @@ struct resolver_query {
 /* Runs the queries in parallel, and sets their results. `name_servers` is ip[:port] with commas, or
  * empty for the system's. The lookups fail as soon as `cancel_fd` is readable; -1: never. */
 void resolver_look_up(struct resolver_query *queries, size_t count, const char *name_servers,
-                      int cancel_fd);
+                      uint64_t timeout_ms, int cancel_fd);
+
+/* Looks one name up with the system's name servers, and with its other sources, such as mDNS. This
+ * cannot be cancelled. */
+void resolver_look_up_host(struct resolver_query *query);
 
 bool resolver_accepts_servers(const char *name_servers);
 

@@ -60,15 +60,36 @@ def an_unknown_name_fails_with_the_reason(story):
 
 
 @test
+def a_name_that_only_nss_knows_is_found(story):
+    """Only getaddrinfo() understands 127.1, so it stands in for a name from mDNS."""
+    dns, node = NameServer(story), story.cluster(1).start()["a"]
+    put = ["put", "key", "1", "-addr", f"127.1:{node.port.number}", "-timeout", "10s"]
+    done = cli(resolving_with(story, dns), *put)
+    expect(done.returncode == 0, done)
+    dns.outage = Outage.SILENT
+    done = cli([*resolving_with(story, dns), "env", "GRPC_DNS_RESOLVER=native"], *put)
+    expect(done.returncode == 0, done)
+
+
+@test
+def a_slow_name_server_may_be_asked_for_many_search_domains(story):
+    dns, node = NameServer(story), story.cluster(1).start()["a"]
+    dns.names["a.test"], dns.delay_s = LOOPBACK, 0.3
+    under = resolving_with(story, dns, search=[*(f"s{number}.test" for number in range(15)), "test"])
+    done = cli(under, "put", "key", "1", "-addr", f"a:{node.port.number}", "-timeout", "40s")
+    expect(done.returncode == 0, done)
+
+
+@test
 def lookups_keep_their_pace_during_an_outage(story):
-    """With gRPC's backoff, twelve lookups took five minutes. A lookup sends two queries."""
+    """With gRPC's backoff, twelve lookups took five minutes. A failed lookup sends four queries."""
     dns = NameServer(story)
     dns.outage = Outage.NXDOMAIN
     cluster, began = named_cluster(story, dns, 2), time.monotonic()
     for node in cluster:
         node.launch(under=resolving_with(story, dns))
     cluster["a"].wait_for_log("cannot connect to a peer.*DNS look-up failed")
-    wait_until(lambda: dns.queries.count("b.test") >= 2 * 12, 15, "twelve lookups")
+    wait_until(lambda: dns.queries.count("b.test") >= 4 * 12, 15, "twelve lookups")
     expect(time.monotonic() - began > 10, "more than one lookup per second")
     dns.outage = None
     cluster.wait_until_all_follow(seconds=5)
@@ -116,6 +137,18 @@ def a_member_leaves_an_old_address_that_is_silent(story):
         dns.names["b.test"] = LOOPBACK
         cluster["b"].launch(under=under)
         cluster.wait_until_all_follow(seconds=5)
+
+
+@test
+def a_member_leaves_an_old_address_that_another_server_has_taken(story):
+    dns = NameServer(story)
+    cluster, under = named_cluster(story, dns, 2), resolving_with(story, dns)
+    dns.names = {"b.test": ["127.0.0.2"]}
+    story.server(GRPC_ADDR=f"127.0.0.2:{cluster['b'].port.number}").launch().wait_for_log("msg=serving")
+    cluster["a"].launch(under=under).wait_for_log('msg="connection refused')
+    dns.names["b.test"] = LOOPBACK
+    cluster["b"].launch(under=under)
+    cluster.wait_until_all_follow(seconds=5)
 
 
 @test

@@ -16,6 +16,7 @@ import select
 import socket
 import struct
 import threading
+import time
 
 from support.story import Skip, require
 
@@ -50,6 +51,7 @@ class NameServer:
         self.ip = ip or f"127.{100 + next(_numbers) % 100}.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
         self.names = {}  # a list of IP addresses for each name, or an Outage of that name alone
         self.outage = None
+        self.delay_s = 0  # before each response; other queries wait meanwhile
         self.queries = []  # the name in each query so far
         self._socket = socket.socket(socket.AF_INET6 if ":" in self.ip else socket.AF_INET, socket.SOCK_DGRAM)
         story.at_end(self._socket.close)
@@ -71,6 +73,7 @@ class NameServer:
             if select.select([self._socket], [], [], 0.2)[0]:
                 query, sender = self._socket.recvfrom(4096)
                 if response := self._respond(query):
+                    time.sleep(self.delay_s)
                     self._socket.sendto(response, sender)
 
     def _respond(self, query):
@@ -86,10 +89,13 @@ class NameServer:
         return header + query[HEADER_BYTES:end] + b"".join(records)
 
 
-def resolving_with(story, *name_servers, options=""):
+def resolving_with(story, *name_servers, options="", search=()):
     """A command's prefix, which gives it a mount namespace whose resolv.conf lists only these servers. The command
     keeps the process ID. `options` are those of resolv.conf, such as "timeout:1"."""
     require("unshare")
     path = story.directory / f"resolv-{next(_numbers)}.conf"
-    path.write_text("".join(f"nameserver {server.ip}\n" for server in name_servers) + f"options ndots:1 {options}\n")
+    lines = [*(f"nameserver {server.ip}" for server in name_servers), f"options ndots:1 {options}"]
+    if search:
+        lines.append(f"search {' '.join(search)}")
+    path.write_text("\n".join(lines) + "\n")
     return ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"', str(path)]
