@@ -83,8 +83,12 @@ static enum status prove_open(struct store_directory *directory, const char *nam
     struct store_proof proof;
     enum status status =
         options->is_known ? STATUS_OK : read_through(fd, len, options->holds_identity);
+    const char *advice = status == STATUS_IO && options->holds_identity
+                             ? "; after a bad sector, use --rejoin if the others have a quorum"
+                             : "";
     if (status != STATUS_OK)
-        return store__directory_problem(directory, status, "%s/data.mdb: it cannot be read", name);
+        return store__directory_problem(directory, status, "%s/data.mdb: it cannot be read%s", name,
+                                        advice);
     void *file = mmap(NULL, len, PROT_READ, MAP_SHARED, fd, 0);
     if (file == MAP_FAILED)
         return errno == ENOMEM ? STATUS_NO_MEMORY : STATUS_IO;
