@@ -89,7 +89,7 @@ def an_unreadable_state_is_repaired_but_an_unreadable_log_is_kept(story):
     identity = node.status().identity
     node.kill()
     expect(not start_traced(node, *with_unreadable(node.data_dir / "log/data.mdb")), "it has given up its log")
-    expect(node.exit_status() == EXIT_TRANSIENT)
+    expect(node.exit_status() == EXIT_TRANSIENT and "--rejoin" in node.log())
     start_traced(node, *with_unreadable(node.data_dir / "state/data.mdb"))
     expect("rebuilding it from the log" in node.log())
     expect(node.start().get("key").value == b"value" and node.status().identity == identity)
@@ -109,6 +109,9 @@ def a_missing_key_file_is_final_only_at_the_first_start(story):
         key_file.touch()
         expect(server.launch().exit_status() == EXIT_TRANSIENT and name in server.log())
         expect(server.launch("--check-config").exit_status() == EXIT_SETTINGS)
+        for content in ("no key", "5a" * 5000):
+            key_file.write_text(content)
+            expect(server.launch().exit_status() == EXIT_SETTINGS)
 
 
 @test

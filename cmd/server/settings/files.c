@@ -27,11 +27,12 @@ static enum status read_keys(const char *name, const char *path,
         memcpy(ret_keys, keys, sizeof keys);
         return STATUS_OK;
     }
+    bool has_content = is_read ? keys[0] != '\0' : errno == EFBIG;
     snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "%s=\"%.400s\": %s", name,
              secret_path_shown(path),
              is_read ? "must hold up to 8 keys of 32 bytes, a line each, in hexadecimal or base64"
                      : strerror(errno));
-    return STATUS_INVALID;
+    return has_content ? STATUS_INVALID : STATUS_IO;
 }
 
 enum status settings__read_key_file(struct settings *settings,

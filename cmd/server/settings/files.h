@@ -6,7 +6,8 @@
 
 /* Take GOSSIP_KEY and CLUSTER_KEY from their files, where those are set: lines count as commas.
  *
- * STATUS_INVALID  `ret_error` holds one line, as settings_parse() makes it. */
+ * STATUS_INVALID  `ret_error` holds one line, as settings_parse() makes it.
+ * STATUS_IO       likewise, for a file that is missing, unreadable or empty. */
 MUST_USE enum status settings__read_key_file(struct settings *settings,
                                              char ret_error[SETTINGS_ERROR_BYTES_MAX]);
 

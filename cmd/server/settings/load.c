@@ -251,7 +251,7 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
     *ret_exit_status = SERVER_EXIT_SETTINGS;
     if (status == STATUS_OK && has_settings) {
         status = settings__read_key_file(ret_settings, error);
-        if (status != STATUS_OK && request == SETTINGS_RUN && has_run_before(ret_settings))
+        if (status == STATUS_IO && request == SETTINGS_RUN && has_run_before(ret_settings))
             *ret_exit_status = SERVER_EXIT_PASSING; /* after a reboot, the file may arrive late */
     }
     if (status == STATUS_OK && has_settings)
