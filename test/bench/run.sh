@@ -56,6 +56,7 @@
 #                beside etcd: throughput, compaction, defragmentation, power loss and replacement.
 #                Needs root, 4.5 times that much disk, and an hour. Only when asked for
 #   many-keys    the same with ten million keys of 100 bytes, and ours with fewer. Only when asked for
+#   quota        three nodes near their quota under random overwrites: near_quota.py. Only when asked for
 #   million      three nodes with a million keys: memory, disk, bytes written, restarts. Not among
 #                those that are measured unasked, as filling etcd takes minutes
 #
@@ -79,4 +80,7 @@ export PYTHONDONTWRITEBYTECODE=1
 /usr/bin/python3 test/bench/bench.py "$build"
 if [[ " ${BENCH_PARTS-kubernetes} " == *" kubernetes "* ]]; then
     test/bench/kubernetes/run.sh "$build"
+fi
+if [[ " ${BENCH_PARTS-} " == *" quota "* ]]; then
+    PHALANX_SERVER=$(realpath "$build")/bin/phalanx-server test/bench/near_quota.py
 fi
