@@ -141,6 +141,7 @@ static void fill_self(struct server *s, const struct node_status *status,
     self->is_ready = health_passes(HEALTH_PROBE_READY, status);
     self->disk_is_full = status->disk_is_full;
     self->needs_compaction = status->needs_compaction;
+    self->can_defragment = status->can_defragment;
     self->term = status->term;
     self->leader = status->leader;
     self->log = (struct node_log){.first = status->first_index,

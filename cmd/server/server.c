@@ -198,6 +198,8 @@ static void steer(struct server *s, struct node_report *facts) {
         struct health_space space = health_cluster_space(facts, replica_configuration(s->replica),
                                                          replica_leader(s->replica));
         replica_set_quorum_space(s->replica, space.quorum);
+        replica_set_fragmenting_peer(
+            s->replica, health_has_fragmenting_peer(facts, replica_configuration(s->replica)));
         s->is_cluster_full = space.is_cluster_full || (space.quorum != NODE_SPACE_LEFT &&
                                                        !replica_compacts_early(s->replica));
         replica_set_peer_progress(s->replica, health_peer_progress(facts));

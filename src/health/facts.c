@@ -66,3 +66,13 @@ struct health_space health_cluster_space(const struct node_report *report,
                                      has_quorum ? NODE_SPACE_LEFT : NODE_SPACE_NEEDS_COMPACTION,
                                  .is_cluster_full = !accepts_puts(report, leader)};
 }
+
+bool health_has_fragmenting_peer(const struct node_report *report,
+                                 const struct raft_configuration *members) {
+    for (size_t i = 0; i < members->count; i++) {
+        const struct node_digest *digest = peer_digest(report, members->members[i].id);
+        if (digest && !digest->can_defragment)
+            return true;
+    }
+    return false;
+}

@@ -142,4 +142,8 @@ struct health_space {
 struct health_space health_cluster_space(const struct node_report *report,
                                          const struct raft_configuration *members, raft_id leader);
 
+/* Whether a reachable member other than this node cannot defragment by itself. */
+bool health_has_fragmenting_peer(const struct node_report *report,
+                                 const struct raft_configuration *members);
+
 #endif

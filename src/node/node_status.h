@@ -94,6 +94,7 @@ struct node_status {
     bool has_space_alarm;      /* clients raised the alarm NOSPACE, and none has lifted it */
     bool has_corrupt_alarm;    /* the same for CORRUPT */
     bool needs_compaction; /* the state is well above its quota, whether or not it refuses puts */
+    bool can_defragment;   /* by itself, when that is due */
     enum node_defragment_obstacle defragment_obstacle;
     uint64_t damaged_records;
     struct node_lineage lineage;

@@ -144,20 +144,24 @@ static bool has_unflushed_compaction(const struct replica *r) {
  * only a put can help: it creates the revision that a compaction needs to remove them. */
 static bool fits_without_last_tombstones(const struct replica *r, uint64_t size) {
     const struct kv_meta *meta = kv_machine_meta(r->machine);
-    if (meta->deleted_count == 0 || r->freed_revision < meta->revision)
+    if (meta->deleted_count == 0 || meta->compact_revision != meta->revision ||
+        has_unflushed_compaction(r))
         return false;
     uint64_t overhead = excess(r->state_room.used_bytes, meta->key_value_bytes);
     uint64_t each = least(overhead / (meta->key_count + meta->deleted_count), TOMBSTONE_BYTES_MAX);
     return missing_bytes(r, size, 0) <= each * meta->deleted_count;
 }
 
-/* While history remains, compaction adds to the yield, so fewer copies are needed. The
- * node waits for that until half of the overdraft is used. */
+/* While history remains, compaction adds to the yield, so fewer copies are needed. The node waits
+ * for that until half of the overdraft is used. History would also grow into the freed space, and
+ * overfill the members that cannot defragment. */
 static bool defragmentation_pays(const struct replica *r) {
     const struct kv_room *room = &r->state_room;
     bool is_short = room->used_bytes + room->used_bytes / EARLY_DIVISOR > quota_bytes(r);
     bool is_late = excess(room->used_bytes, quota_bytes(r)) > overdraft_bytes(r) / 2;
     bool is_last_resort = is_late || (is_short && !has_history(r));
+    if (r->has_fragmenting_peer && !is_last_resort)
+        return false;
     uint64_t yield_min = room->used_bytes / (is_last_resort ? LAST_YIELD_DIVISOR : YIELD_DIVISOR);
     return room->fragmented_bytes > yield_min && defragmented_bytes(r) < room->quota_bytes;
 }
@@ -173,8 +177,14 @@ enum node_defragment_obstacle replica__defragment_obstacle(const struct replica 
                                                : NODE_DEFRAGMENT_UNHINDERED;
 }
 
+bool replica__is_able_to_defragment(const struct replica *r) {
+    const struct kv_room *room = &r->state_room;
+    return r->ports->snapshots.defragment && r->now_ms >= r->headroom.retry_at_ms &&
+           (room->fragmented_bytes == 0 || room->has_space_for_copy);
+}
+
 static bool can_defragment(const struct replica *r) {
-    return defragmentation_pays(r) && replica__defragment_obstacle(r) == NODE_DEFRAGMENT_UNHINDERED;
+    return defragmentation_pays(r) && replica__is_able_to_defragment(r);
 }
 
 static bool can_free_space(const struct replica *r) {
@@ -359,7 +369,8 @@ static bool needs_new_revision(const struct replica *r, uint64_t size) {
 static enum headroom_decision decide_by_space(const struct replica *r, uint64_t size) {
     if (needs_new_revision(r, size)) {
         raft_index applied = kv_machine_meta(r->machine)->applied_index;
-        return applied == raft_status(r->raft)->last_index ? HEADROOM_ACCEPT : HEADROOM_WAIT;
+        return applied == raft_status(r->raft)->last_index ? HEADROOM_ACCEPT_AND_COMPACT
+                                                           : HEADROOM_WAIT;
     }
     if (waits_for_step(r, size))
         return HEADROOM_WAIT;
@@ -382,6 +393,16 @@ enum headroom_decision replica__headroom_decide(struct replica *r,
         return may_overdraw(r, size) ? HEADROOM_ACCEPT : HEADROOM_WAIT;
     r->retry_ms = least(r->retry_ms, request->overdraws_at_ms);
     return HEADROOM_WAIT;
+}
+
+/* All earlier history is compacted already, so this shortens no retention that an operator chose.
+ * If the write creates no revision, the compaction fails and changes nothing. */
+void replica__headroom_compact_next(struct replica *r) {
+    const struct kv_meta *meta = kv_machine_meta(r->machine);
+    CHECK(meta->compact_revision == meta->revision);
+    struct kv_request request = replica__own_command(r, KV_COMPACT);
+    request.revision = meta->revision + 1;
+    replica__try_propose(r, &request);
 }
 
 const char *replica__disk_refusal(const struct replica *r) {

@@ -29,7 +29,8 @@ bool replica__quota_is_exhausted(const struct replica *r);
 /* The state exceeds its quota by so much that the leader should compact for this member. */
 bool replica__needs_compaction(const struct replica *r);
 
-/* Why a defragmentation that is due does not run. */
+/* Whether a defragmentation could run if it were due, and why one that is due does not run. */
+bool replica__is_able_to_defragment(const struct replica *r);
 enum node_defragment_obstacle replica__defragment_obstacle(const struct replica *r);
 
 /* The leader notes each write before it proposes or refuses it. Every member tends its step in each
@@ -40,12 +41,16 @@ bool replica__headroom_wants_flush(const struct replica *r);
 
 enum headroom_decision {
     HEADROOM_ACCEPT,
-    HEADROOM_WAIT, /* for a flush or a step */
+    HEADROOM_ACCEPT_AND_COMPACT, /* replica__headroom_compact_next() follows the proposal */
+    HEADROOM_WAIT,               /* for a flush or a step */
     HEADROOM_REFUSE,
 };
 
 /* What the leader does with a client's write. It asks again in each run while the write waits. */
 enum headroom_decision replica__headroom_decide(struct replica *r, struct replica_request *request);
+
+/* Compacts up to the revision of the write that was just proposed. */
+void replica__headroom_compact_next(struct replica *r);
 
 /* Why a write is refused for lack of space, for its client. */
 const char *replica__disk_refusal(const struct replica *r);

@@ -184,6 +184,7 @@ struct replica {
     uint64_t wall_at_ms;    /* the date of new commands; 0: none */
     enum node_writes writes;
     enum node_space quorum_space;
+    bool has_fragmenting_peer;
     uint64_t disk_retry_ms; /* when to retry what is stuck */
     bool is_told_full;      /* what the Raft engine was last told */
     bool is_told_damaged;

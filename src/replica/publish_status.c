@@ -90,6 +90,7 @@ void replica__publish(struct replica *r) {
     fill_state(r, &r->status);
     r->status.disk_is_full = replica__disk_is_full(r);
     r->status.needs_compaction = replica__needs_compaction(r);
+    r->status.can_defragment = replica__is_able_to_defragment(r);
     r->status.defragment_obstacle = replica__defragment_obstacle(r);
     r->status.state_bytes_max = r->state_room.quota_bytes;
     r->status.state_used_bytes = replica__is_over_quota(r) ? r->state_room.used_bytes : 0;

@@ -400,6 +400,10 @@ void replica_set_quorum_space(struct replica *r, enum node_space space) {
     r->quorum_space = space;
 }
 
+void replica_set_fragmenting_peer(struct replica *r, bool has_one) {
+    r->has_fragmenting_peer = has_one;
+}
+
 bool replica_is_stopped(const struct replica *r) {
     bool is_clean = !r->is_flushing && !kv_machine_is_dirty(r->machine);
     return r->has_final_flush && (is_clean || r->now_ms >= r->stop_deadline_ms);

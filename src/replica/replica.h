@@ -443,6 +443,9 @@ void replica_send_state(struct replica *replica, raft_id member, raft_index inde
  * behind it, which would free disk space, wait with it. Same thread. */
 void replica_set_quorum_space(struct replica *replica, enum node_space space);
 
+/* Whether another member cannot defragment; false until set. Same thread. */
+void replica_set_fragmenting_peer(struct replica *replica, bool has_one);
+
 /* health_peer_progress(), about once a second. A node that lags sends its clients away only while
  * this index rises or is UINT64_MAX, because only then another member does better. Same thread. */
 void replica_set_peer_progress(struct replica *replica, raft_index applied_index);

@@ -209,6 +209,8 @@ bool replica__write_propose(struct replica *r, struct replica_request *request) 
     if (status == STATUS_OK) {
         r->status.proposals_total++;
         enlist(r, &r->pending, request);
+        if (space == HEADROOM_ACCEPT_AND_COMPACT)
+            replica__headroom_compact_next(r);
     } else if (status == STATUS_NOT_LEADER) {
         go_to_leader(r, request);
     } else if (status == STATUS_BUSY || status == STATUS_OVERLOAD) {

@@ -9,6 +9,7 @@ from support.cluster import STEADY
 from support.overwrites import copies, flushed_status, is_healthy, load, overwrite
 from support.proto import etcd_maintenance
 from support.story import wait_until
+from support.undo import Operator
 
 QUOTA_MB = 4
 VALUE_BYTES = 900
@@ -69,6 +70,17 @@ def the_same_overwrites_far_below_the_quota_copy_nothing(story):
 
 
 @test
+def a_leader_does_not_overfill_members_that_cannot_defragment(story):
+    cluster = story.cluster(3, STATE_MAX_MB=QUOTA_MB, STATE_AUTO_DEFRAG="false", **STEADY)
+    able = cluster["a"]
+    del able.settings["STATE_AUTO_DEFRAG"]
+    if cluster.start().leader() is not able:
+        Operator(story, able).ok("transfer-leader", able.name)
+    overwrite(list(cluster), KEYS // 2, VALUE_BYTES, 3 * KEYS)
+    expect(copies(able) == 0 and able.status().compact_revision > 0)
+
+
+@test
 def a_store_of_live_data_refuses_puts_and_stops_copying(story):
     for value_bytes in 10, 1400, 4000:  # two values of 1,400 bytes leave a third of a page empty, also in a copy
         server = story.server(STATE_MAX_MB=2).start()
@@ -90,6 +102,18 @@ def deleting_all_keys_of_a_full_store_frees_it(story):
         for node in cluster:
             wait_until(lambda node=node: flushed_status(node).key_count == 0 and is_healthy(node), 60, "its health")
         expect(load([cluster.leader()], "fill", 1000, VALUE_BYTES)["ok"] == 1000)
+
+
+@test
+def with_a_fixed_retention_one_compaction_frees_an_emptied_store(story):
+    server = story.server(STATE_MAX_MB=2, HISTORY_MINUTES=0, STATE_AUTO_DEFRAG="false").start()
+    fill_until_refused(server, 1)
+    client = server.client()
+    revision = bulk.call(client, "DeleteRange", **bulk.PREFIX).header.revision
+    expect(is_refused(client, [0], b"v"))
+    bulk.call(client, "Compact", revision=revision, physical=True)
+    expect(load([server], "fill", 1000, VALUE_BYTES)["ok"] == 1000)
+    expect(server.status().compact_revision <= revision + 1)
 
 
 @test

@@ -61,6 +61,22 @@ static void comes_back_as_it_was(void **state) {
     assert_memory_equal(again, bytes, len);
 }
 
+static void carries_the_space_with_and_without_a_backup(void **state) {
+    (void)state;
+    for (unsigned bits = 0; bits < 8; bits++) {
+        struct node_digest digest = sample, back;
+        digest.archive.is_enabled = bits & 1;
+        digest.can_defragment = bits & 2;
+        digest.needs_compaction = bits & 4;
+        digest.disk_is_full = false;
+        size_t len = digest_encode(&digest, bytes, DIGEST_BYTES_MAX);
+        assert_int_equal(digest_decode(bytes_of(bytes, len), &back), STATUS_OK);
+        assert_int_equal(back.can_defragment, digest.can_defragment);
+        assert_int_equal(back.needs_compaction, digest.needs_compaction);
+        assert_false(back.disk_is_full);
+    }
+}
+
 static void ignores_what_a_later_version_appends(void **state) {
     (void)state;
     struct node_digest back;
@@ -124,6 +140,7 @@ int main(void) {
         cmocka_unit_test(takes_what_an_earlier_version_sends),
         cmocka_unit_test(refuses_what_is_cut_off),
         cmocka_unit_test(refuses_texts_roles_and_rows_that_are_too_large),
+        cmocka_unit_test(carries_the_space_with_and_without_a_backup),
         cmocka_unit_test(fits_with_the_longest_texts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
