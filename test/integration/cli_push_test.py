@@ -71,9 +71,26 @@ def deletes_only_keys_whose_files_are_known_to_be_gone(story):
     (folder / "linked").symlink_to(outside)
     os.mkfifo(folder / "pipe")
     status, _, err = sh("push", path, "app", "-delete")
-    expect(status == OK and all(f"skipped {path}/{name}:".encode() in err for name in ("link", "linked", "pipe")), err)
+    expect(status == ERROR and b"3 of the kept keys" in err, status, err)
+    expect(all(f"skipped {path}/{name}:".encode() in err for name in ("link", "linked", "pipe")), err)
     left = dict(line.split("\t") for line in sh.ok("scan").decode().splitlines())
     expect(left == kept | dict.fromkeys(["app/a", "app/private/b", "app/registered"], "1"), left)
+    for name in "link", "linked/a", "pipe":
+        sh.ok("delete", f"app/{name}")
+    expect(sh("push", path, "app", "-delete")[0] == OK)
+
+
+@test
+def an_old_key_that_blocks_a_files_path_fails_the_push(story):
+    sh, folder = start(story)
+    path = write(folder, dict.fromkeys(["dir.a", "dir/a", "dir0", "file"], b"1"))
+    sh.fill(dict.fromkeys(["app/", "app/di", "app/dir/", "app/dir/b", "app/file2/a"], "1"))
+    sh.ok("push", path, "app")
+    for key in "app/dir", "app/file/a":
+        sh.ok("put", key, "old")
+        status, _, err = sh("push", path, "app")
+        expect(status == ERROR and f"kept the key {key}:".encode() in err, status, err)
+        sh.ok("push", path, "app", "-delete")
 
 
 @test

@@ -15,18 +15,30 @@ static void add_change(struct push_changes *c, const struct push_file *file,
                              .mod_revision = item ? item->mod_revision : 0};
 }
 
-/* A key with a lease belongs to a running program, such as a registration or a held lock. */
+static void explain_kept(const struct push_changes *c, struct bytes key, const char *reason) {
+    if (!c->is_silent)
+        cli_error("push: kept the key %.*s: %s", (int)key.len, (const char *)key.data, reason);
+}
+
+/* A key with a lease belongs to a running program, such as a registration or a held lock. Those of
+ * a submodule may come from its own pipeline. */
 static void compare_without_file(struct push_changes *c, const struct kv_item *item) {
-    bool is_skipped = push_folder_skips(c->folder, item->key);
+    const struct push_file *above = push_folder_find_above(c->folder, item->key);
+    bool is_skipped = above && above->is_skipped;
     if (c->flags->deletes && item->lease == 0 && !is_skipped) {
         add_change(c, NULL, item);
         return;
     }
     c->kept_count++;
-    if (!c->is_silent && (c->flags->deletes || is_skipped))
-        cli_error("push: kept the key %.*s: %s", (int)item->key.len, (const char *)item->key.data,
-                  item->lease != 0 ? "it has a lease"
-                                   : "its file was skipped, so the hosts keep the old content");
+    if (is_skipped && item->lease == 0) {
+        c->stale_count += !above->is_submodule;
+        explain_kept(c, item->key, "its file was skipped, so the hosts keep the old content");
+    } else if (!is_skipped && (above || push_folder_has_below(c->folder, item->key))) {
+        c->stale_count++;
+        explain_kept(c, item->key, "a host cannot have a file and a folder of the same name");
+    } else if (c->flags->deletes) {
+        explain_kept(c, item->key, "it has a lease");
+    }
 }
 
 static void compare_key(struct push_changes *c, const struct push_file *file,
@@ -46,7 +58,7 @@ enum cli_exit push_changes_find(struct push_changes *c, struct cli_caller *calle
     const struct kv_span span = kv_prefix_span(bytes_of_text(c->folder->prefix), span_end);
     struct cli_pager pager;
     const struct kv_item *item = NULL;
-    c->count = c->kept_count = 0;
+    c->count = c->kept_count = c->stale_count = 0;
     cli_pager_init(&pager, caller, "push", &span, revision);
     enum cli_exit end = cli_pager_next(&pager, &item);
     for (size_t next = 0; end == CLI_EXIT_OK && (item || next < c->folder->count);) {

@@ -20,7 +20,8 @@ struct push_changes {
     struct push_change *changes;
     size_t count;
     size_t capacity;
-    size_t kept_count; /* keys without a file that stay */
+    size_t kept_count;  /* keys without a file that stay */
+    size_t stale_count; /* those of them that the hosts get in place of the folder's files */
     uint64_t cluster_id;
     int64_t revision; /* at which the prefix was read; after the commit, the last it created */
     int64_t first_revision; /* that the commit created; 0: none */

@@ -222,8 +222,10 @@ static bool read_directory(struct walk *walk, int fd, const struct entry *direct
     struct dirent **entries = NULL;
     int count = scandirat(fd, ".", &entries, is_wanted, alphasort);
     bool is_read = count >= 0 || fail(folder, name);
-    if (count == 0 && name[0] != '\0' && has_submodules(folder))
+    if (count == 0 && name[0] != '\0' && has_submodules(folder)) {
         skip(folder, name, "empty, and may be a git submodule; check it out, or remove it");
+        folder->files[folder->count - 1].is_submodule = true;
+    }
     for (int i = 0; is_read && i < count; i++) {
         char *child = NULL;
         int len = asprintf(&child, "%s%s%s", name, name[0] ? "/" : "", entries[i]->d_name);
@@ -256,15 +258,29 @@ bool push_folder_read(struct push_folder *folder) {
     return is_read;
 }
 
-bool push_folder_skips(const struct push_folder *folder, struct bytes key) {
-    for (size_t len = 1; folder->skipped_count > 0 && len <= key.len; len++) {
+const struct push_file *push_folder_find_above(const struct push_folder *folder, struct bytes key) {
+    for (size_t len = 1; folder->count > 0 && len <= key.len; len++) {
         if (len < key.len && key.data[len] != '/')
             continue;
         const struct push_file wanted = {.key = bytes_of(key.data, len)};
         const struct push_file *file =
             bsearch(&wanted, folder->files, folder->count, sizeof wanted, key_order);
-        if (file != NULL && file->is_skipped)
-            return true;
+        if (file != NULL)
+            return file;
     }
-    return false;
+    return NULL;
+}
+
+/* For bsearch(): a file matches if it lies below the directory. */
+static int find_below(const void *directory, const void *file) {
+    const struct bytes path = *(const struct bytes *)directory;
+    const struct bytes key = ((const struct push_file *)file)->key;
+    if (!has_prefix(key, path))
+        return bytes_compare(path, key);
+    return key.len == path.len ? 1 : '/' - key.data[path.len];
+}
+
+bool push_folder_has_below(const struct push_folder *folder, struct bytes key) {
+    return folder->count > 0 &&
+           bsearch(&key, folder->files, folder->count, sizeof *folder->files, find_below);
 }

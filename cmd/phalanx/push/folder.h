@@ -9,6 +9,7 @@ struct push_file {
     struct bytes key;
     struct bytes content;
     bool is_skipped; /* it has no content: a special file, an empty submodule, or a bad link */
+    bool is_submodule;
 };
 
 /* The caller sets the first two fields, zeroes the others, and closes `arena` at the end. */
@@ -28,8 +29,10 @@ struct push_folder {
  * something is unreadable, and a line on stderr says so. */
 MUST_USE bool push_folder_read(struct push_folder *folder);
 
-/* Whether the key is that of a skipped file, or lies below one, as it does if the file is a link to
- * a directory. */
-bool push_folder_skips(const struct push_folder *folder, struct bytes key);
+/* Returns the file that has the path of this key or of one of its parents, or NULL. */
+const struct push_file *push_folder_find_above(const struct push_folder *folder, struct bytes key);
+
+/* Whether the key has the path of a directory with files. */
+bool push_folder_has_below(const struct push_folder *folder, struct bytes key);
 
 #endif

@@ -90,6 +90,13 @@ static enum cli_exit push(void *context, struct cli_caller *caller) {
         print_json(&p->changes);
     else
         print_text(&p->changes);
+    if (p->changes.stale_count > 0) {
+        (void)cli_output_flush(); /* cli_run() reports a failure */
+        cli_error("push: the hosts get %zu of the kept keys in place of the folder's files; "
+                  "correct those files, or remove each key with `phalanx delete KEY`",
+                  p->changes.stale_count);
+        return CLI_EXIT_ERROR;
+    }
     return p->waits ? push_rollout_wait(&p->rollout) : CLI_EXIT_OK;
 }
 
