@@ -141,6 +141,15 @@ def mirrors_of_parents_and_subfolders_count_and_a_skipped_key_fails(story):
 
 
 @test
+def a_mirror_whose_prefix_is_a_part_of_a_file_name_is_awaited(story):
+    fleet = Fleet(story)
+    fleet.host("web", "-check", "! grep -s typo web/site", prefix="c/web-")
+    for files, status in ({"web-site": "typo"}, ERROR), ({"web-site": "1"}, OK), ({"a": "1"}, OK):
+        fleet.edit(files)
+        fleet.push(status)
+
+
+@test
 def two_mirrors_with_one_name_fail_a_push_but_a_successor_does_not(story):
     fleet = Fleet(story)
     first = fleet.host("web", "-ttl", "1h")

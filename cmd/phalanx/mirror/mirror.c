@@ -50,7 +50,8 @@ struct mirror {
 static bool has_reported_target(const struct mirror *m) {
     return m->report.cluster_id == m->reader.source.cluster_id &&
            m->report.target_revision == m->reader.source.last_change &&
-           m->report.key_count == m->reader.folder_key_count;
+           m->report.key_count == m->reader.folder_key_count &&
+           m->report.key_count + m->report.neighbor_count == m->reader.key_count;
 }
 
 /* A repeated failure keeps its first output. Timestamps in it would otherwise cause a write for
@@ -63,6 +64,8 @@ static void report(struct mirror *m, enum mirror_state state, const char *output
                                        .target_revision = m->reader.source.last_change,
                                        .key_count = m->reader.folder_key_count,
                                        .cluster_id = m->reader.source.cluster_id};
+    m->report.lacks_slash = m->reader.folder.len > strlen(m->tree.prefix);
+    m->report.neighbor_count = m->reader.key_count - m->reader.folder_key_count;
     cli_tail_add_line(&m->report.output, output);
     mirror_reporter_set(m->reporter, &m->report);
 }

@@ -33,6 +33,7 @@ static bool take_fields(struct json_object *object, struct mirror_report *report
     for (enum mirror_state state = MIRROR_PENDING; state < MIRROR_VANISHED; state++)
         if (strcmp(mirror_state_name(state), text_field(object, "state")) == 0)
             report->state = state;
+    report->lacks_slash = take_number(object, "neighbor_keys", &report->neighbor_count);
     report->cluster_id = strtoull(text_field(object, "cluster_id"), NULL, 16);
     cli_tail_add_line(&report->output, text_field(object, "output"));
     return report->state != MIRROR_UNKNOWN && take_number(object, "revision", &report->revision) &&

@@ -29,6 +29,8 @@ struct mirror_report {
      * effect on the number of keys. */
     int64_t target_revision;
     int64_t key_count;
+    bool lacks_slash;       /* the mirror's prefix also matches keys beside the folder */
+    int64_t neighbor_count; /* of those keys */
     uint64_t cluster_id;
     struct cli_tail output;
 };

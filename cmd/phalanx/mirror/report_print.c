@@ -28,6 +28,8 @@ void mirror_report_put_fields(const struct mirror_report *report, struct json *j
     json_i64(json, "revision", report->revision);
     json_i64(json, "target_revision", report->target_revision);
     json_i64(json, "keys", report->key_count);
+    if (report->lacks_slash)
+        json_i64(json, "neighbor_keys", report->neighbor_count);
     json_hex(json, "cluster_id", report->cluster_id);
     json_text(json, "output", report->output.text);
 }

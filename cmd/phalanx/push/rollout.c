@@ -107,9 +107,15 @@ static enum cli_exit judge(struct push_rollout *r, const struct mirror_host *hos
     } else if (report->target_revision > r->pushed->revision) {
         end = verify_later(r, report->target_revision);
     } else if (report->target_revision < r->pushed->revision) {
-        end = look_up_content(r, host->prefix);
-        counts = r->content.mod_revision <= report->target_revision &&
-                 r->content.key_count == report->key_count;
+        struct bytes prefix = host->prefix;
+        int64_t key_count = report->key_count;
+        if (report->lacks_slash && prefix.len > strlen(r->pushed->folder->prefix)) {
+            prefix.len--; /* a mirror of c/web- gets the file web-1 from a push to c/ */
+            key_count += report->neighbor_count;
+        }
+        end = look_up_content(r, prefix);
+        counts =
+            r->content.mod_revision <= report->target_revision && r->content.key_count == key_count;
     }
     *ret_verdict = counts ? report->state : MIRROR_PENDING;
     return end;
