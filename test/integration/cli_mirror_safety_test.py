@@ -266,5 +266,23 @@ def rejected_files_return_only_when_the_operator_asks(story):
     expect(files_in(out) == {"a": "2"})
 
 
+@test
+def a_check_that_did_not_finish_runs_again(story):
+    sh, out, script = Site(story), story.directory / "out", story.directory / "check"
+    check = "-check", f". {script}"
+    for fault, *flags in ["/not/installed"], ["kill -KILL $$"], ["sleep 100", "-exec-timeout", "200ms"]:
+        sh.ok("put", "c/a", fault, "-timeout", "60s")
+        script.write_text(fault)
+        expect(sh(*once(out), *check, *flags)[0] == ERROR and files_in(out) != {"a": fault})
+        script.write_text("true")
+        sh.ok(*once(out), *check)
+    write(sh, "put c/a 2")
+    script.write_text("/not/installed")
+    mirror = Background(story, sh.address, "mirror", "c/", out, *check, "-exec", "echo reloaded").wait_for("rejected")
+    script.write_text("true")
+    mirror.wait_for("reloaded")
+    expect(files_in(out) == {"a": "2"})
+
+
 if __name__ == "__main__":
     main()

@@ -93,8 +93,14 @@ void cli_shell_on_interruption(void (*clean_up)(void *context), void *context) {
 
 /* ---- Commands -------------------------------------------------------------------------------- */
 
-static bool wait_for(const struct cli_shell *shell, struct cli_job *job,
-                     struct cli_capture *capture, struct failure *ret_failure) {
+/* A shell exits with 126 or 127 if it cannot start a program. */
+static enum cli_shell_end failure_of(int status) {
+    bool was_killed = status == 128 + SIGKILL || status == 128 + SIGTERM;
+    return status == 126 || status == 127 || was_killed ? CLI_SHELL_UNFINISHED : CLI_SHELL_FAILED;
+}
+
+static enum cli_shell_end wait_for(const struct cli_shell *shell, struct cli_job *job,
+                                   struct cli_capture *capture, struct failure *ret_failure) {
     uint64_t started_at_ms = clock_ms(), slow_ms = SLOW_MS;
     while (!cli_job_has_ended(job) && interruption == 0) {
         uint64_t elapsed_ms = clock_ms() - started_at_ms;
@@ -113,11 +119,14 @@ static bool wait_for(const struct cli_shell *shell, struct cli_job *job,
         cli_capture_relay(capture, POLL_MS_MAX);
     struct cli_job_result result = cli_job_finish(job);
     if (interruption != 0)
-        return false;
+        return CLI_SHELL_UNFINISHED;
     if (result.is_overdue)
-        return FAILURE(ret_failure, false, "timed out after %g s; -exec-timeout sets the limit",
+        return FAILURE(ret_failure, CLI_SHELL_UNFINISHED,
+                       "timed out after %g s; -exec-timeout sets the limit",
                        (double)shell->timeout_ms / 1000);
-    return result.status == 0 || FAILURE(ret_failure, false, "exit status %d", result.status);
+    if (result.status == 0)
+        return CLI_SHELL_SUCCEEDED;
+    return FAILURE(ret_failure, failure_of(result.status), "exit status %d", result.status);
 }
 
 /* NULL: errno says why. */
@@ -142,18 +151,18 @@ static struct cli_job *start(const struct cli_shell *shell, const struct cli_cap
     return job;
 }
 
-bool cli_shell_run(const struct cli_shell *shell) {
+enum cli_shell_end cli_shell_run(const struct cli_shell *shell) {
     struct cli_capture capture;
     struct failure failure = {0};
     cli_shell_defer_interruptions();
     struct cli_job *job =
         cli_capture_open(&capture, shell->ret_tail) ? start(shell, &capture) : NULL;
-    bool has_succeeded = job ? wait_for(shell, job, &capture, &failure)
-                             : FAILURE(&failure, false, "%s", strerror(errno));
+    enum cli_shell_end end = job ? wait_for(shell, job, &capture, &failure)
+                                 : FAILURE(&failure, CLI_SHELL_UNFINISHED, "%s", strerror(errno));
     cli_capture_close(&capture);
     if (failure.text[0] != '\0')
         cli_error("%s: %s: %s", shell->name, shell->command, failure.text);
     if (shell->ret_tail)
         cli_tail_add_line(shell->ret_tail, failure.text);
-    return has_succeeded;
+    return end;
 }

@@ -14,8 +14,14 @@ struct cli_shell {
     struct cli_tail *ret_tail; /* gets the last lines of output, and how it failed; or NULL */
 };
 
-/* Defers interruptions, waits for the command, and returns whether it has succeeded. */
-bool cli_shell_run(const struct cli_shell *shell);
+enum cli_shell_end {
+    CLI_SHELL_SUCCEEDED,
+    CLI_SHELL_FAILED,
+    CLI_SHELL_UNFINISHED, /* it could not start, timed out, or was killed */
+};
+
+/* Defers interruptions, and waits for the command. */
+enum cli_shell_end cli_shell_run(const struct cli_shell *shell);
 
 /* Between these calls, a signal that would end the CLI only stops jobs, so the caller can clean
  * up. */

@@ -83,7 +83,7 @@ static void log_update(struct mirror *m) {
 
 /* ---- Commands -------------------------------------------------------------------------------- */
 
-static bool run(struct mirror *m, struct cli_shell shell, int64_t revision) {
+static enum cli_shell_end run(struct mirror *m, struct cli_shell shell, int64_t revision) {
     char variable[64];
     (void)snprintf(variable, sizeof variable, "PHALANX_MIRROR_REVISION=%" PRId64, revision);
     shell.name = "mirror";
@@ -104,12 +104,14 @@ static bool passes_check(struct mirror *m) {
                                     .timeout_ms =
                                         has_timeout ? m->flags->exec_timeout_ms : CHECK_TIMEOUT_MS,
                                     .ret_tail = &m->rejection.output};
-    if (check.command == NULL || (!m->tree.has_changed && m->has_updated) ||
-        run(m, check, revision))
+    if (check.command == NULL || (!m->tree.has_changed && m->has_updated))
         return true;
-    if (!cli_shell_is_interrupted())
+    enum cli_shell_end end = run(m, check, revision);
+    if (end == CLI_SHELL_FAILED)
         mirror_rejection_add(&m->rejection, revision);
-    return false;
+    else if (end == CLI_SHELL_UNFINISHED && !cli_shell_is_interrupted())
+        mirror_rejection_postpone(&m->rejection, revision);
+    return end == CLI_SHELL_SUCCEEDED;
 }
 
 /* Only a report needs the output. Otherwise the command keeps the CLI's own stdout and stderr. */
@@ -119,7 +121,8 @@ static bool reload(struct mirror *m, struct cli_tail *ret_output) {
                                    .ret_tail = m->reporter ? ret_output : NULL};
     if (exec.command == NULL || !m->has_updated || m->tree.is_loaded)
         return true;
-    if (mirror_tree_was_loaded(&m->tree, exec.command) || run(m, exec, m->reader.known.last_change))
+    if (mirror_tree_was_loaded(&m->tree, exec.command) ||
+        run(m, exec, m->reader.known.last_change) == CLI_SHELL_SUCCEEDED)
         mirror_tree_set_loaded(&m->tree, exec.command);
     cli_shell_exit_if_interrupted();
     return m->tree.is_loaded;

@@ -1,6 +1,7 @@
 #include "phalanx/mirror/rejection.h"
 
 #include "base/mix.h"
+#include "os/clock.h"
 #include "phalanx/mirror/files.h"
 #include "phalanx/output/output.h"
 
@@ -13,6 +14,9 @@
 /* The first line is the hash in hexadecimal digits. The check's output follows. */
 #define FILE_NAME ".rejected"
 #define FILE_BYTES_MAX (32 + CLI_TAIL_BYTES_MAX)
+
+#define PAUSE_MS_MIN 10000
+#define PAUSE_MS_MAX 3600000
 
 static uint64_t hash_of_update(const struct mirror_rejection *r) {
     return mix_fnv(r->tree->plan_hash, bytes_of_text(r->check));
@@ -44,9 +48,12 @@ bool mirror_rejection_applies(struct mirror_rejection *r, int64_t revision) {
     bool is_announced = r->hash != 0;
     if (!is_announced)
         load(r);
-    if (r->check == NULL || r->hash != hash_of_update(r) || mirror_rejection_is_lifted(r)) {
+    bool is_same = r->check != NULL && r->hash == hash_of_update(r);
+    if (!is_same || mirror_rejection_is_lifted(r)) {
         (void)unlinkat(r->tree->state, FILE_NAME, 0); /* usually there is none */
-        *r = (struct mirror_rejection){.tree = r->tree, .check = r->check};
+        *r = (struct mirror_rejection){.tree = r->tree,
+                                       .check = r->check,
+                                       .pause_ms = is_same ? r->pause_ms : 0};
         return false;
     }
     if (!is_announced) {
@@ -69,6 +76,18 @@ void mirror_rejection_add(struct mirror_rejection *r, int64_t revision) {
     announce(r, revision);
 }
 
+void mirror_rejection_postpone(struct mirror_rejection *r, int64_t revision) {
+    r->hash = hash_of_update(r);
+    r->pause_ms = r->pause_ms != 0 ? least(2 * r->pause_ms, PAUSE_MS_MAX) : PAUSE_MS_MIN;
+    r->retry_at_ms = clock_ms() + r->pause_ms;
+    announce(r, revision);
+    cli_error("mirror: the check did not finish, so it runs again in %" PRIu64
+              " s, or at the next start",
+              r->pause_ms / 1000);
+}
+
 bool mirror_rejection_is_lifted(const struct mirror_rejection *r) {
+    if (r->retry_at_ms != 0)
+        return clock_ms() >= r->retry_at_ms;
     return r->is_stored && faccessat(r->tree->state, FILE_NAME, F_OK, 0) != 0 && errno == ENOENT;
 }

@@ -14,6 +14,8 @@ struct mirror_rejection {
     struct cli_tail output;
     uint64_t hash; /* of the plan and the command; 0: nothing is rejected */
     bool is_stored;
+    uint64_t retry_at_ms; /* 0: never */
+    uint64_t pause_ms;    /* before the last retry of this update */
 };
 
 /* Whether the check has rejected the tree's planned update before; a new process says so on stderr.
@@ -23,7 +25,11 @@ bool mirror_rejection_applies(struct mirror_rejection *rejection, int64_t revisi
 /* Records that the check has rejected the update with `output`, and says so on stderr. */
 void mirror_rejection_add(struct mirror_rejection *rejection, int64_t revision);
 
-/* Whether the operator has asked for a new check. */
+/* The same for a check that did not finish. That does not show that the files are bad, so this
+ * rejection is not stored, and expires. */
+void mirror_rejection_postpone(struct mirror_rejection *rejection, int64_t revision);
+
+/* Whether the rejection has expired, or the operator has asked for a new check. */
 bool mirror_rejection_is_lifted(const struct mirror_rejection *rejection);
 
 #endif
