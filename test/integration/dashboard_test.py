@@ -520,10 +520,14 @@ def the_data_tab_lists_mirrors_for_those_who_may_read_their_reports(story):
     enable(client, *READER, 'Auth/RoleGrantPermission name:"reader" '
            'perm:{permType:READWRITE key:".phalanx-mirrors/p/" range_end:".phalanx-mirrors/p0"}')
     for name, check in ("a", "true"), ("b", "! cat b/1"):
-        Background(story, server.address, "mirror", "p/", name, "-report", "-hostname", name, "-check", check, "-user", "ann:a")
+        mirror = Background(story, server.address, "mirror", "p/", name, "-report", "-hostname", name, "-check", check,
+                            "-user", "ann:a")
     url = Background(story, server.address, "dashboard", "-user", "ann:a").wait_for("\n").output().split()[0]
     browser = Browser(story)
-    browser.open(url + "#data?prefix=p/")
+    browser.open(url)
+    follow(browser, "#mirrors-alert", "1 of 2 mirrors failed. b: rejected revision 2")
+    browser.wait("document.getElementById('mirrors').checkVisibility()", "the table")
+    follow(browser, "#readable", "p/")
     wait_for_cells(browser, "#mirrors-table", [["b", "p/", "\u2013", "rejected revision 2"], ["a", "p/", "2", "loaded revision 2"]])
     expect(count(browser, "#mirrors [data-tone=bad]") == 1)
     expect(EVIL in browser.text("#mirrors") and count(browser, ".evil") == 0, "output became a part of the page")
@@ -532,6 +536,22 @@ def the_data_tab_lists_mirrors_for_those_who_may_read_their_reports(story):
     reports = "debug/data?view=values&prefix=.phalanx-mirrors/"
     expect(browser.evaluate(f"fetch('{reports}').then((response) => response.status)") == 403)
     expect(server.http(f"/{reports}p/")[0] == 401)
+    mirror.terminate()
+    follow(browser, ".tabs", "Overview")
+    browser.wait("document.getElementById('mirrors-alert').hidden", "the end of the alert")
+
+
+@test
+def the_overview_reads_no_reports_where_that_needs_a_password(story):
+    server = story.server(BCRYPT_COST=4, DEBUG_KEYS="on").start()
+    enable(server.client(), *READER)
+    browser = Browser(story)
+    browser.open(f"http://127.0.0.1:{server.debug_port}/")
+    wait_for_text(browser, "#health-word", "Healthy")
+    expect(server.http("/debug/data?view=readable")[0] == 401)
+    wait_until(lambda: "action=Browse" in server.log(), 30, "the refusal of that request")
+    expect(server.log().count("action=Browse") == 1, "the page was refused too")
+    expect_quiet(browser)
 
 
 @test

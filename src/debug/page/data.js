@@ -7,15 +7,19 @@ import { createFolders } from './folders.js';
 import { clock, iso } from './format.js';
 import { createKeys } from './keys.js';
 import { createLeases, createLocks } from './locks.js';
-import { createMirrors } from './mirrors.js';
+import { createMirrors, createMirrorsAlert } from './mirrors.js';
 import { folderEnds, folderLink, hexOfName, keyLink, nameOfHex, readPlace } from './names.js';
 import { createVersions } from './versions.js';
 
 // Every load scans the prefix, so only a store with few versions is followed automatically.
 const FOLLOWED_VERSIONS_MAX = 10000;
 
+// The overview must not ask for a password. `phalanx dashboard` logs in by itself, and its path is a token.
+let isLoggedIn = /^\/[0-9a-f]{32}\//.test(location.pathname);
+
 async function fetchBody(url) {
   const response = await fetch(url, { cache: 'no-store' });
+  if (response.status === 401) isLoggedIn = false;
   if (!response.ok) throw new Error((await response.text()).trim());
   return response.json();
 }
@@ -62,6 +66,7 @@ function showNote({ ids }, text, hasBody) {
 export function createData(leftTab) {
   const [folders, locks, leases, versions] = [createFolders(), createLocks(), createLeases(), createVersions()];
   const mirrors = createMirrors();
+  const updateAlert = createMirrorsAlert(fetchBody);
   const keys = createKeys((after) => {
     place = { ...place, after };
     load([keys]);
@@ -88,6 +93,7 @@ export function createData(leftTab) {
     let hasFailed = false;
     const { readable } = await fetchBody('debug/data?view=readable').catch(() => ({})); // the first panel reports a failure
     if (number !== newest) return;
+    if (readable && status.protections.authentication) isLoggedIn = true;
     const start = readable && showReadable(readable);
     if (start && place.hex === '') {
       location.replace(start);
@@ -154,6 +160,7 @@ export function createData(leftTab) {
     isOpen: () => place !== null,
     show(newStatus) {
       status = newStatus;
+      if (!place && status.key_browser && (isLoggedIn || !status.protections.authentication)) updateAlert(status.store.revision);
       update();
     },
   };

@@ -1,6 +1,6 @@
 // The hosts that mirror a folder, as `phalanx mirrors` lists them. cmd/phalanx/mirror/report.h defines their reports.
 
-import { byId } from './dom.js';
+import { byId, setText } from './dom.js';
 import { UNKNOWN, count, plural, revisionText } from './format.js';
 import { folderEnds, folderLink, hexOfName, keyLink, nameOfHex, percentEncoded, visible } from './names.js';
 import { createTable } from './table.js';
@@ -58,18 +58,56 @@ const COLUMNS = [
 // A folder of reports shows the same table as the folder that they are about.
 const scopeOf = ({ hex }) => (hex.startsWith(REPORTS) ? hex : REPORTS + hex);
 
+const urlOf = (scope) => `debug/data?view=values&prefix=${percentEncoded(scope)}`;
+const hasFailed = ({ state }) => state.rank === BAD.rank;
+
 export function createMirrors() {
   const update = createTable(byId('mirrors-table'), COLUMNS, ({ hex }) => hex);
   return {
     ids: ['mirrors'],
     isAllowed: (place, readable) => readable.some((span) => span.is_prefix && scopeOf(place).startsWith(span.key_hex)),
-    url: (place) => `debug/data?view=values&prefix=${percentEncoded(scopeOf(place))}`,
+    url: (place) => urlOf(scopeOf(place)),
     show({ items, more }) {
       const rows = items.map(rowOf).sort((a, b) => a.state.rank - b.state.rank);
-      const failed = rows.filter(({ state }) => state.rank === BAD.rank).length;
+      const failed = rows.filter(hasFailed).length;
       update(rows);
       if (rows.length === 0) return null;
       return `${plural(rows.length, 'host')}, ${count(failed)} failed.${more ? ' There are more: run phalanx mirrors.' : ''}`;
     },
+  };
+}
+
+// ---- The overview
+
+const ALERT_PAUSE_MS = 5000;
+
+// The prefixes of the reports that the user may read. None includes another.
+function scopesOf(readable) {
+  const prefixes = [...new Set(readable.filter((span) => span.is_prefix).map((span) => span.key_hex))];
+  if (prefixes.some((hex) => REPORTS.startsWith(hex))) return [REPORTS];
+  return prefixes.filter((hex) => hex.startsWith(REPORTS) && !prefixes.some((other) => other !== hex && hex.startsWith(other)));
+}
+
+async function showAlert(fetchBody) {
+  const { readable } = await fetchBody('debug/data?view=readable');
+  const rows = [];
+  for (const scope of scopesOf(readable)) rows.push(...(await fetchBody(urlOf(scope))).items.map(rowOf));
+  const failed = rows.filter(hasFailed);
+  byId('mirrors-alert').hidden = failed.length === 0;
+  if (failed.length === 0) return;
+  const [{ host, prefix, state }] = failed;
+  setText(byId('mirrors-link'), `${count(failed.length)} of ${plural(rows.length, 'mirror')} failed. ${nameOfHex(host)}: ${state.text}`);
+  byId('mirrors-link').href = folderLink(REPORTS + prefix);
+}
+
+// Returns a function that brings the overview's line about failed mirrors up to a revision of the store.
+export function createMirrorsAlert(fetchBody) {
+  let shownRevision = null;
+  let isPaused = false;
+  return async function update(revision) {
+    if (isPaused || revision === shownRevision) return;
+    isPaused = true;
+    shownRevision = await showAlert(fetchBody).then(() => revision, () => null);
+    setTimeout(() => { isPaused = false; }, ALERT_PAUSE_MS);
   };
 }
