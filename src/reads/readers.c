@@ -14,6 +14,10 @@
 /* Limit on a read that the replica runs itself. A larger read takes longer than the handoff. */
 #define INLINE_WORK (128 * KIB)
 
+/* A write's response is copied on its way from the leader. The limit covers the largest once. */
+#define WRITE_COPIES 4
+#define WRITE_RESERVED_BYTES_MAX (64 * MIB)
+
 #define RETRY_MS 4
 #define EXPIRE_MS 100
 #define STOP_MS 2000
@@ -309,6 +313,7 @@ static void port_take(void *context, struct replica_request *request) {
 static bool port_reserve(void *context, struct replica_request *request, size_t bytes) {
     struct readers *readers = context;
     struct rpc_call *call = readers->config.call_of(request);
+    bytes = least(WRITE_COPIES * bytes, WRITE_RESERVED_BYTES_MAX);
     if (call == NULL || rpc_call_reserve_response(call, bytes))
         return true;
     struct read *read = read_new(readers, request);

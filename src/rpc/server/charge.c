@@ -26,28 +26,18 @@ void rpc__charge_unref(struct rpc__charge *charge) {
     free(charge);
 }
 
-/* ---- Slices ---------------------------------------------------------------------------------- */
-
-struct piece {
-    grpc_slice slice;
-    struct rpc__charge *charge;
-};
-
 static void on_sent(void *context) {
-    struct piece *piece = context;
-    rpc__take_over(piece);
-    size_t len = GRPC_SLICE_LENGTH(piece->slice);
-    grpc_slice_unref(piece->slice);
-    admission_shrink_by(&piece->charge->memory, len);
-    rpc__charge_unref(piece->charge);
-    free(piece);
+    struct rpc__charge *charge = context;
+    rpc__take_over(charge);
+    grpc_slice_unref(charge->slice);
+    admission_shrink_by(&charge->memory, GRPC_SLICE_LENGTH(charge->slice));
+    rpc__charge_unref(charge);
 }
 
 grpc_slice rpc__charge_slice(struct rpc__charge *charge, grpc_slice slice) {
-    struct piece *piece = malloc(sizeof *piece);
-    CHECK(piece != NULL);
-    *piece = (struct piece){slice, rpc__charge_ref(charge)};
-    rpc__hand_over(piece);
-    return grpc_slice_new_with_user_data(GRPC_SLICE_START_PTR(piece->slice),
-                                         GRPC_SLICE_LENGTH(piece->slice), on_sent, piece);
+    charge->slice = slice;
+    rpc__hand_over(charge);
+    return grpc_slice_new_with_user_data(GRPC_SLICE_START_PTR(charge->slice),
+                                         GRPC_SLICE_LENGTH(slice), on_sent,
+                                         rpc__charge_ref(charge));
 }

@@ -6,16 +6,11 @@
 
 #include <grpc/grpc.h>
 
-/* Goes with ABORTED. Clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, which would repeat a
- * write. */
-#define RPC__RESPONSE_DROPPED \
-    "the request was executed, but its response was dropped: unsent responses exceed their " \
-    "share of MEMORY_MB"
-
 struct rpc__charge {
     struct admission_reservation memory; /* the creator's, until it makes the first slice */
     /* Private. */
     atomic_uint refs;
+    grpc_slice slice;
 };
 
 /* Returns an empty charge with one reference. The last unref frees it; unref accepts NULL. */
@@ -25,7 +20,7 @@ struct rpc__charge *rpc__charge_ref(struct rpc__charge *charge);
 void rpc__charge_unref(struct rpc__charge *charge);
 
 /* Takes `slice`, and returns one with the same bytes. When that is freed, its length goes back to
- * the ledger. */
+ * the ledger. A charge has one such slice at a time. */
 grpc_slice rpc__charge_slice(struct rpc__charge *charge, grpc_slice slice);
 
 #endif

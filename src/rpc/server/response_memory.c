@@ -62,7 +62,8 @@ static void charge_large_write(struct rpc_call *call, struct rpc__answer *answer
     struct rpc__reply_buffer buffer = {0};
     const grpc_slice head = answer->body;
     if (may_keep(call, bytes)) {
-        admission_resize(&charge->memory, bytes);
+        admission_resize(&charge->memory,
+                         2 * bytes); /* malloc keeps the earlier copies for a while */
         buffer = rpc__reply_buffer_new(charge, bytes);
     }
     admission_release(&call->memory);

@@ -5,6 +5,11 @@
 #include "rpc/server/call.h"
 #include "rpc/server/reply_buffer.h"
 
+/* Goes with ABORTED, because clients would repeat the write after RESOURCE_EXHAUSTED. */
+#define RPC__RESPONSE_DROPPED \
+    "the request was executed, but its response was dropped: unsent responses exceed their " \
+    "share of MEMORY_MB"
+
 /* Whether the call is a write or changes the cluster, so its client must not be told to retry. */
 bool rpc__call_may_have_changed(const struct rpc_call *call);
 /* Whether a write's response of this size should leave its results to `rpc__answer.results`. */
