@@ -249,6 +249,8 @@ struct admission_ticket *admission_gate_find_excess(const struct admission_gate 
              oldest != NULL; oldest = admission_queue_next(oldest)) {
             struct admission_ticket *newest =
                 CONTAINER_OF(oldest->older, struct admission_ticket, entry);
+            while (!newest->is_refusable && &newest->entry != oldest)
+                newest = CONTAINER_OF(newest->entry.older, struct admission_ticket, entry);
             size_t count = admission_refusable_count(admission, oldest->client);
             if (newest->is_refusable && count >= most) {
                 most = count;

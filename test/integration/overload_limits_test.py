@@ -9,6 +9,7 @@ import time
 import grpc
 from support import bulk, expect, main, test
 from support.client import CallFailed, Client
+from support.neighborhood import Neighborhood
 from support.pipeline import Pipeline, put
 from support.proto import etcd_kv
 from support.story import IS_INSTRUMENTED, NotApplicable, patient, wait_until
@@ -61,25 +62,34 @@ class SlowLink:
         return client
 
 
+@contextlib.contextmanager
+def without_commits(place):
+    """Requests pile up on the leader of two nodes meanwhile, however fast the disk is."""
+    place.node("follower").pause()
+    yield
+    place.node("follower").resume()
+
+
 @test
 def large_puts_wait_for_the_log_on_a_large_node(story):
-    client = story.server(MEMORY_MB=8192, GRPC_THREADS=8).start().client()
-    expect_served([begin(client, "Put", key=b"%d" % number, value=VALUE) for number in range(200)])
+    place = Neighborhood(story, 2, 8192)
+    client = place.leader.client()
+    with without_commits(place):
+        calls = [begin(client, "Put", key=bulk.key(number), value=VALUE) for number in range(80)]
+        time.sleep(1.5)
+    expect_served(calls)
 
 
 @test
 def many_pipelines_wait_for_each_other(story):
-    server = story.server().start()
-    pipelines = [Pipeline(server.client()) for _ in range(16)]
-    requests = [put(number, "key", b"x") for number in range(3000)]
-    for pipeline in pipelines:
-        pipeline.send(requests[0])
-        pipeline.take(1)
-    server.pause()  # so that all messages arrive together
-    for pipeline in pipelines:
-        pipeline.send(*requests)
-    server.resume()
-    details = collections.Counter(each.detail for pipeline in pipelines for each in pipeline.take(3000).values())
+    place = Neighborhood(story, 2, 8192)
+    pipelines = [Pipeline(place.leader.client()) for _ in range(16)]
+    requests = [put(number, "key", b"x") for number in range(2000)]
+    with without_commits(place):
+        for pipeline in pipelines:
+            pipeline.send(*requests)
+        time.sleep(1)
+    details = collections.Counter(each.detail for pipeline in pipelines for each in pipeline.take(2000).values())
     expect(set(details) == {""}, details)
 
 
@@ -132,14 +142,16 @@ def writes_wait_for_the_memory_of_their_responses(story):
 def requests_that_cannot_wait_in_memory_are_refused_one_by_one(story):
     if IS_INSTRUMENTED:
         raise NotApplicable("the server does not measure its memory under a sanitizer")
-    server = story.server(MEMORY_MB=128).start()
-    client = server.client()
-    calls = [begin(client, "Put", key=bulk.key(number), value=bytes(100_000)) for number in range(2000)]
+    place = Neighborhood(story, 2, 128)
+    client = place.leader.client()
+    with without_commits(place):
+        calls = [begin(client, "Put", key=bulk.key(number), value=bytes(200_000)) for number in range(1500)]
+        wait_until(lambda: any(call.done() for call in calls), 20, "a refusal")
     failures = [CallFailed("Put", call) for call in calls if call.exception()]
+    expect(failures, "nothing was refused")
     expect(all(each.code == grpc.StatusCode.RESOURCE_EXHAUSTED and each.is_not_applied for each in failures),
            set(map(str, failures)))
     expect(bulk.call(client, "Range", **bulk.PREFIX, count_only=True).count == len(calls) - len(failures) > 0)
-    story.say(f"{len(failures)} were refused")
 
 
 if __name__ == "__main__":

@@ -66,8 +66,7 @@
 
 /* ---- Memory -------------------------------------------------------------------------------- */
 
-/* Returns the resident memory that is not file-backed. 0: unknown. */
-static size_t memory_bytes(const struct rpc__guard *guard) {
+size_t rpc__guard_measure(const struct rpc__guard *guard) {
     char text[128];
     ssize_t len = pread(guard->statm, text, sizeof text - 1, 0);
     if (len <= 0)
@@ -124,7 +123,7 @@ static void trim(struct rpc__guard *guard, size_t bytes) {
     (void)malloc_trim(0);
     guard->trimmed_at_ms = clock_ms();
     guard->trimmed = now;
-    guard->trimmed.resident_bytes = memory_bytes(guard);
+    guard->trimmed.resident_bytes = rpc__guard_measure(guard);
 }
 
 /* Total bytes of messages received since the start. Reset streams add nothing. */
@@ -175,7 +174,7 @@ static void relieve(struct rpc__guard *guard, size_t unexplained_bytes) {
         least(charged_bytes, admission_used(server->admission, ADMISSION_SLOW_REQUESTS));
     bool is_guilty = rpc__guard_is_guilty(debtor.debt_bytes, unexplained_bytes, charged_bytes);
     (void)malloc_trim(0);
-    size_t bytes = memory_bytes(guard);
+    size_t bytes = rpc__guard_measure(guard);
     bool is_spared =
         bytes < server->memory_bytes / 8 * 7 &&
         admission_refusable_count(server->admission, (admission_client)debtor.index) > 0;
@@ -204,7 +203,7 @@ size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_b
 }
 
 static void tick(struct rpc__guard *guard) {
-    size_t bytes = memory_bytes(guard);
+    size_t bytes = rpc__guard_measure(guard);
     admission_note_resident(CONTAINER_OF(guard, struct rpc_server, guard)->admission, bytes);
     uint64_t messages = message_bytes(guard);
     size_t grown_bytes = rpc__guard_note(guard, bytes, messages);

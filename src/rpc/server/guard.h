@@ -32,6 +32,8 @@ struct rpc__guard {
 /* The guard runs for as long as the server serves requests. */
 void rpc__guard_start(struct rpc__guard *guard);
 void rpc__guard_stop(struct rpc__guard *guard);
+/* Returns the resident memory that is not file-backed. 0: unknown. Any thread. */
+size_t rpc__guard_measure(const struct rpc__guard *guard);
 
 /* The guard's decisions, which need no clock. rpc__guard_note() records memory use and message
  * bytes received, and returns the growth since its last call, or 0 up to 1 MiB.

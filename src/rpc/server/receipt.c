@@ -17,6 +17,10 @@
 #define LATE_TICKS 2
 #define LATE_BULK_TICKS 15 /* for a message that is predicted to be large */
 
+/* So many waiting requests can fill the memory between two measurements of the guard. */
+#define CROWD_MIN 128
+#define MEASURE_MS 4
+
 #define CANNOT_WAIT "too many large requests wait for memory: raise MEMORY_MB"
 #define STALLED "the message arrived too slowly while other requests were waiting"
 
@@ -81,6 +85,8 @@ static void on_admit(struct rpc__job *job) {
         receipt->on_admitted(receipt);
         queue->unsettled++;
     }
+    if (gate->refusable_count * gate->gate_count >= CROWD_MIN && !queue->receipts.measure.is_set)
+        rpc__timer_set(queue, &queue->receipts.measure, MEASURE_MS);
     queue->receipts.is_admitting = false;
 }
 
@@ -91,6 +97,13 @@ static void admit_later(struct rpc__queue *queue) {
         return;
     receipts->is_admitting = true;
     rpc__queue_run_later(queue, &receipts->admit);
+}
+
+static void on_measure(struct rpc__timer *timer) {
+    struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, receipts.measure);
+    if (queue->receipts.gate.refusable_count > 0) /* without calls, the guard may have stopped */
+        admission_note_resident(admission_of(queue), rpc__guard_measure(&queue->server->guard));
+    admit_later(queue);
 }
 
 static void describe(struct rpc__receipt *receipt, const struct rpc_server *server,
@@ -261,4 +274,5 @@ void rpc__receipts_init(struct rpc__queue *queue) {
     admission_gate_init(&queue->receipts.gate, admission_of(queue), queue->server->queue_count);
     queue->receipts.admit.run = on_admit;
     queue->receipts.tick.run = on_tick;
+    queue->receipts.measure.run = on_measure;
 }

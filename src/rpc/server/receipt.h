@@ -35,7 +35,7 @@ struct rpc__turn {
 /* A queue's admission state. Only the queue's thread uses it. */
 struct rpc__receipts {
     LIST_HEAD(, rpc__receipt) timed;
-    struct rpc__timer tick;
+    struct rpc__timer tick, measure;
     struct rpc__job admit;
     bool is_admitting; /* `admit` is due or running */
     struct admission_gate gate;

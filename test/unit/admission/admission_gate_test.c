@@ -166,11 +166,13 @@ static void low_memory_refuses_the_newest_requests_of_the_busiest_client(void **
     struct admission_ticket *oldest = given_a_bulk_writer() + 5;
     while (admission_refusable_count(admission, WRITER) < 299)
         enter(WRITER, ADMISSION_SIZE_UNKNOWN);
+    struct admission_ticket *arrived = enter(WRITER, MIB);
     struct admission_ticket *modest = enter(BYSTANDER, ADMISSION_SIZE_UNKNOWN);
     assert_int_equal(refuse_excess(72 * MIB), 0);
     assert_int_equal(refuse_excess(80 * MIB), 300 - 128);
     assert_int_equal(refuse_excess(100 * MIB), 128 - 16);
     assert_int_equal(oldest->place, ADMISSION_WAITING);
+    assert_int_equal(arrived->place, ADMISSION_WAITING);
     assert_int_equal(modest->place, ADMISSION_WAITING);
 }
 
