@@ -14,7 +14,7 @@ export BENCH_VERSIONS=${BENCH_VERSIONS:-150000} BENCH_FAILOVERS=${BENCH_FAILOVER
 cmake --build build/dist/cmake --target echo_server
 export BENCH_ECHO=$PWD/build/dist/cmake/bin/echo_server
 failed=
-for part in ${BENCH_PARTS:-ratios echo etcd cores go-client cities bulk pipeline kubernetes-table}; do
+for part in ${BENCH_PARTS:-ratios echo etcd cores go-client distant cities bulk pipeline kubernetes-table}; do
     BENCH_PARTS=$part test/bench/run.sh || failed+=" $part"
     echo "bench: $part ended after $SECONDS s in all"
 done
