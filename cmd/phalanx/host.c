@@ -7,10 +7,8 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#define DATA_DIR_DEFAULT "/var/lib/phalanx" /* as in deploy/phalanx.service */
 #define PORT_DEFAULT 9000
 
 /* They live as long as the process, because the environment borrows them. */
@@ -103,15 +101,6 @@ void cli_host_use_backup(const char *url) {
         return;
     export_group("BACKUP_KEY");
     export_group("AWS_");
-}
-
-const char *cli_host_backup_of(const char *data_dir) {
-    const char *own_dir = cli_host_setting("DATA_DIR");
-    struct stat own, given;
-    bool is_own = stat(*own_dir ? own_dir : DATA_DIR_DEFAULT, &own) == 0 &&
-                  stat(data_dir, &given) == 0 && own.st_dev == given.st_dev &&
-                  own.st_ino == given.st_ino;
-    return is_own ? cli_host_setting("BACKUP_URL") : "";
 }
 
 /* ---- Addresses ------------------------------------------------------------------------------- */

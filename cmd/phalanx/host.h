@@ -24,9 +24,6 @@ void cli_host_use_cluster_key(void);
 /* If `url` is the service's backup, puts its key and the store's settings into the environment. */
 void cli_host_use_backup(const char *url);
 
-/* Returns the service's BACKUP_URL if `data_dir` is its data directory, or else an empty text. */
-const char *cli_host_backup_of(const char *data_dir);
-
 /* Whether this NAME=value was put into the environment here. Child processes must not get it. */
 bool cli_host_owns(const char *entry);
 

@@ -170,10 +170,9 @@ enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
     cli_sources_init(&s, invocation);
     s.sources.accepts_minority = true;
     const char *url = getenv("BACKUP_URL");
-    if (!url)
-        url = flags->data_dir ? cli_host_backup_of(flags->data_dir) : "";
-    cli_host_use_backup(url);
-    if (*url && !cli_sources_open_backup(&s, flags, url))
+    if (url)
+        cli_host_use_backup(url);
+    if (url && *url && !cli_sources_open_backup(&s, flags, url))
         return CLI_USAGE("recover: BACKUP_URL: %s", s.failure.text);
     enum cli_exit end = build(invocation, &s, &target);
     if (end == CLI_EXIT_OK && !s.sources.backup && !s.result.is_complete && !flags->is_json)
