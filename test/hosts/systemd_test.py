@@ -86,6 +86,13 @@ def recover(hosts):
     expect_serving(hosts, "green", then="red")
 
 
+def recover_without_the_bucket(hosts, bucket):
+    """The settings file supplies the credentials, but only the operator decides to read the backup."""
+    bucket.refusal = lambda _: (403, "AccessDenied")
+    expect("AccessDenied" in hosts[0].run(f"! ({printed(RECOVER)}) 2>&1"))
+    expect("set BACKUP_URL" in hosts[0].run(printed(RECOVER).replace(f"BACKUP_URL={BUCKET_URL} ", "")))
+
+
 def restore_snapshot(hosts):
     hosts[0].run(AS_ADMIN + "umask 077; phalanx snapshot save backup.snap; phalanx put color lost")
     on_all(hosts, printed("Restore"))
@@ -106,6 +113,7 @@ def rejoin(hosts):
 def fail_to_restore(hosts, bucket):
     bucket.refusal = lambda _: (403, "AccessDenied")
     hosts[0].run("phalanx put unsaved yes")
+    hosts[0].run("systemctl reload phalanx")
     on_all(hosts, printed("Restore"))
     on_all(hosts, "! " + printed("Restore", 1))
     bucket.refusal = lambda _: None
@@ -190,8 +198,10 @@ def a_cluster_without_a_bucket_restores_from_a_directory(story):
 @test
 def the_runbooks_work_after_a_package_upgrade(story):
     hosts = installed_hosts(story, "previous", needs_previous=True)
-    install(hosts, start_bucket(story, hosts[0]))
+    bucket = start_bucket(story, hosts[0])
+    install(hosts, bucket)
     follow(story, hosts, check_backup, upgrade, roll_back, upgrade, check_backup, recover, restore_snapshot, rejoin)
+    recover_without_the_bucket(hosts, bucket)
 
 
 if __name__ == "__main__":

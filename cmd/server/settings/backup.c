@@ -1,6 +1,7 @@
 #include "server/settings/backup.h"
 
 #include "backup/times.h"
+#include "server/settings/service.h"
 
 #define RETENTION_MS_MIN 1000
 
@@ -41,7 +42,8 @@ enum status settings__check_backup(const struct settings *s, bool tries_store,
     if (!tries_store && !*s->backup_keys)
         location.key_file = NULL;
     enum status status = backup_open(&location, NULL, &archive, &failure);
-    if (status == STATUS_OK && tries_store)
+    /* A node starts without its store, so an outage must not fail the unit's reload. */
+    if (status == STATUS_OK && tries_store && !settings__is_in_service())
         status = backup_check(archive, duration_ms(s->backup_retention) > 0);
     if (status != STATUS_OK)
         (void)snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "BACKUP_URL: %.600s",
