@@ -92,7 +92,7 @@ def scale_with_kubectl_and_to_zero(release):
             node.kubectl(f"scale statefulset phalanx --replicas {count}")
             release.expect_voters(count)
     expect(not errors, errors)
-    release.upgrade("--set replicas=0")
+    release.upgrade("--set replicas=0 --force-conflicts")  # kubectl now owns the field
     eventually(lambda: not release.pods(), "that the pods end")
     release.upgrade("--set replicas=3")
     release.expect_voters(3)

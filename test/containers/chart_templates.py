@@ -101,6 +101,9 @@ def lists_the_pods_that_kubectl_scale_adds():
                   "complete_initial_cluster; printf %s $ETCD_INITIAL_CLUSTER")
         listed = run("bash", "-c", script, cwd=ROOT / CHART / "scripts", env=settings(rendered))
         expect(listed == settings(wanted)["ETCD_INITIAL_CLUSTER"], rendered, ordinal, api, listed)
+    for own in ("", "east-phalanx-0=https://east.example.com:2380"):
+        environment = settings(3) | {"ETCD_INITIAL_CLUSTER": own}
+        expect(run("bash", "-c", script, cwd=ROOT / CHART / "scripts", env=environment) == own, own)
 
 
 def works_as_a_copy(story):

@@ -26,6 +26,7 @@ wanted_replicas() {
 # pod needs all of them, or it could create a second cluster with too few.
 complete_initial_cluster() {
     local count=$((${POD_NAME##*-} + 1)) replicas ordinal name
+    [[ ,$ETCD_INITIAL_CLUSTER = *,$STATEFUL_SET-0=* ]] || return 0 # extraEnv gives the members other names
     if [ ! -e "$ETCD_DATA_DIR/log" ] && replicas=$(wanted_replicas) && [ "$replicas" -gt $count ]; then
         count=$replicas
     fi
