@@ -69,14 +69,30 @@ static bool is_any_set(const char *prefix) {
     return false;
 }
 
-/* Variables with one prefix belong together, so the user's are never mixed with the service's. */
-static void export_group(const char *prefix) {
-    if (is_any_set(prefix))
-        return;
+static bool is_assigned(const char *assignment) {
+    for (char **entry = environ; *entry != NULL; entry++)
+        if (strncmp(*entry, assignment, strcspn(assignment, "=") + 1) == 0)
+            return true;
+    return false;
+}
+
+static void export_missing(const char *prefix) {
     read_once();
-    for (size_t i = 0; i < host.count; i++)
-        if (starts_with(host.entries[i], prefix))
+    for (size_t i = host.count; i-- > 0;) /* the last assignment wins */
+        if (starts_with(host.entries[i], prefix) && !is_assigned(host.entries[i]))
             CHECK(putenv(host.entries[i]) == 0);
+}
+
+/* The user's credentials and endpoint are never mixed with the service's. Other variables, such as
+ * AWS_CA_BUNDLE or AWS_PAGER, are often set for the whole host. */
+static bool has_own_store(void) {
+    static const char *const prefixes[] = {"AWS_ACCESS_", "AWS_SECRET_",    "AWS_SESSION_",
+                                           "AWS_PROFILE", "AWS_SHARED_",    "AWS_ROLE_ARN",
+                                           "AWS_WEB_",    "AWS_CONTAINER_", "AWS_ENDPOINT_"};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++)
+        if (is_any_set(prefixes[i]))
+            return true;
+    return false;
 }
 
 bool cli_host_owns(const char *entry) {
@@ -87,8 +103,8 @@ bool cli_host_owns(const char *entry) {
 }
 
 void cli_host_use_cluster_key(void) {
-    if (!is_any_set("PHALANX_CLUSTER_KEY"))
-        export_group("CLUSTER_KEY");
+    if (!is_any_set("PHALANX_CLUSTER_KEY") && !is_any_set("CLUSTER_KEY"))
+        export_missing("CLUSTER_KEY");
 }
 
 static struct bytes without_final_slash(const char *url) {
@@ -99,8 +115,10 @@ static struct bytes without_final_slash(const char *url) {
 void cli_host_use_backup(const char *url) {
     if (!bytes_equal(without_final_slash(url), without_final_slash(cli_host_setting("BACKUP_URL"))))
         return;
-    export_group("BACKUP_KEY");
-    export_group("AWS_");
+    if (!is_any_set("BACKUP_KEY"))
+        export_missing("BACKUP_KEY");
+    if (!has_own_store())
+        export_missing("AWS_");
 }
 
 /* ---- Addresses ------------------------------------------------------------------------------- */

@@ -152,6 +152,8 @@ def keep_the_keys_from_others(hosts):
     host = hosts[0]
     expect("KEY=" not in host.run("phalanx lock job -- env").replace("LOCK_KEY=", ""))
     host.run("phalanx get color -addr 10.0.0.2:9000")
+    host.run(f"AWS_PAGER=less phalanx backup list {BUCKET_URL}")
+    expect("no S3 credentials" in host.run(f"! AWS_ACCESS_KEY_ID=other phalanx backup list {BUCKET_URL} 2>&1"))
     host.run("! phalanx get color -context none -timeout 1s")
     host.run("! runuser -u shop -- phalanx get color -timeout 1s")
     host.run("DATA_DIR=other GRPC_ADDR=127.0.0.1:9001 DEBUG_ADDR=off phalanx-server 2>/dev/null & "
