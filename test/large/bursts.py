@@ -2,7 +2,7 @@
 """Ordinary bursts of etcd's Go client and of JSON clients, each on fresh nodes in memory cgroups.
 
 Every request is served, no node is killed, a bystander keeps its lease, and a new client's put does not wait for the
-burst. Run it by `make noisy`. NOISY_ONLY is a regular expression that selects cases such as "slow_lists_512_follower"."""
+burst. Run it by `make noisy`. NOISY_ONLY is a regular expression that selects cases such as "slow_lists_512"."""
 import dataclasses
 import functools
 import json
@@ -53,7 +53,8 @@ BURSTS = (
     Burst("one_slow_writer", f"-requests=30 -bytes={MB} -mbit=20", (SMALL, (2048, 8, "direct"))),
     Burst("slow_lists", f"-op=list -requests=8 -connections=8 -bytes={50 * MB} -mbit=100", (MEDIUM, TLS, FOLLOWER), 50),
     Burst("deletes", f"-op=delete -requests=200 -bytes={MB}", (*SIZES, SMALL_FOLLOWER), 200),
-    Burst("slow_deletes", f"-op=delete -requests=200 -connections=4 -bytes={MB} -mbit=40", (SMALL, SMALL_FOLLOWER), 200),
+    Burst("slow_deletes", f"-op=delete -requests=200 -connections=4 -bytes={MB} -mbit=40",
+          (SMALL, SMALL_FOLLOWER), 200),
     Burst("swaps", f"-op=swap -requests=200 -bytes={MB}", (SMALL, FOLLOWER), 200, fits_from_mb=512),
     Burst("json_puts", "-json -requests=10000 -clients=2000 -bytes=100", (MEDIUM, LARGE)),
     Burst("json_slow_puts", f"-json -requests=60 -bytes={MB} -mbit=2", (MEDIUM,)),
