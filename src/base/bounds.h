@@ -66,8 +66,8 @@
  * Raft engine. */
 #define BATCHES_IN_FLIGHT_MAX ((size_t)4)
 
-/* Payload bytes that are proposed and not yet applied. Beyond this, clients get
- * RESOURCE_EXHAUSTED. */
+/* Payload bytes that are proposed and not yet applied. Beyond this, clients' writes wait until
+ * earlier entries are applied. */
 #define UNAPPLIED_BYTES_MAX (64 * MIB)
 #define UNAPPLIED_ENTRIES_MAX ((size_t)65536)
 /* The lowest value that the limit above gets, on a machine with little memory: what one append of a
@@ -83,11 +83,11 @@
 /* Entries applied in one step of the replica, so that a long replay does not block it. */
 #define APPLY_ENTRIES_PER_STEP ((size_t)4096)
 
-/* Requests in progress in the server. The next one is refused on arrival. */
+/* Requests in progress in the server. From here on, Pipelines and lease renewals slow down. */
 #define REQUESTS_MAX ((size_t)16384)
 
 /* Bytes of all responses that wait for their callers. From half of this on, reads queue for memory
- * (src/reads). Small responses are always sent: REQUESTS_MAX bounds them. */
+ * (src/reads). Small responses are always sent: the limit on open calls bounds them. */
 #define REPLY_BYTES_MAX (128 * MIB)
 #define REPLY_SMALL_BYTES_MAX (4 * KIB)
 
