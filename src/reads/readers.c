@@ -18,6 +18,9 @@
 #define WRITE_COPIES 4
 #define WRITE_RESERVED_BYTES_MAX (64 * MIB)
 
+/* How long waiting writes may keep small requests out of the gate. */
+#define BLOCKING_MS_MAX 1000
+
 #define RETRY_MS 4
 #define EXPIRE_MS 100
 #define STOP_MS 2000
@@ -30,6 +33,7 @@ struct read {
     struct replica_request *request; /* invalid once the response is sent */
     struct rpc_large_reply reply;    /* reply.call is NULL for the dashboard's inspections */
     bool is_inspection;
+    uint64_t blocks_at_ms; /* 0: it is no write */
 };
 
 struct reader {
@@ -107,16 +111,33 @@ static void refuse(struct readers *readers, struct read *read, enum status statu
 struct expiry {
     struct readers *readers;
     uint64_t now_ms;
+    size_t small_bytes; /* that the writes which were kept so far hold at the gate */
 };
 
+/* A waiting write keeps its place at the gate. New clients need half of the small class. */
+static bool blocks_small_requests(struct expiry *expiry, const struct read *read) {
+    if (read->blocks_at_ms == 0 || expiry->now_ms < read->blocks_at_ms)
+        return false;
+    size_t bytes = expiry->small_bytes + rpc_call_small_bytes(read->reply.call);
+    if (bytes >= admission_maximum(expiry->readers->admission, ADMISSION_SMALL_REQUESTS) / 2) {
+        admission_count_refusal(expiry->readers->admission, ADMISSION_SMALL_REQUESTS);
+        return true;
+    }
+    expiry->small_bytes = bytes;
+    return false;
+}
+
 static bool keep_if_wanted(void *context, struct admission_entry *entry) {
-    const struct expiry *expiry = context;
+    struct expiry *expiry = context;
     struct read *read = CONTAINER_OF(entry, struct read, entry);
-    bool is_stopping = atomic_load(&expiry->readers->is_stopping);
-    if (!is_stopping && is_wanted(read, expiry->now_ms))
+    enum status status = atomic_load(&expiry->readers->is_stopping) ? STATUS_UNAVAILABLE
+                         : !is_wanted(read, expiry->now_ms)         ? STATUS_TIMEOUT
+                         : blocks_small_requests(expiry, read)      ? STATUS_OVERLOAD
+                                                                    : STATUS_OK;
+    if (status == STATUS_OK)
         return true;
     expiry->readers->waiting--;
-    refuse(expiry->readers, read, is_stopping ? STATUS_UNAVAILABLE : STATUS_TIMEOUT);
+    refuse(expiry->readers, read, status);
     return false;
 }
 
@@ -275,7 +296,7 @@ void readers_run(struct readers *readers, struct replica *replica, struct state_
         readers->expire_at_ms = now_ms + EXPIRE_MS;
         for (size_t queue = 0; queue < QUEUES; queue++)
             admission_queue_filter(&readers->queues[queue], keep_if_wanted,
-                                   &(struct expiry){readers, now_ms});
+                                   &(struct expiry){readers, now_ms, 0});
     }
     start_all(readers, state, now_ms);
 }
@@ -294,8 +315,7 @@ static size_t port_work_max(void *context, struct replica_request *request, bool
     return is_busy || rpc_call_is_congested(call) ? REPLY_SMALL_BYTES_MAX : INLINE_WORK;
 }
 
-static struct read *read_new(struct readers *readers, struct replica_request *request) {
-    struct rpc_call *call = readers->config.call_of(request);
+static struct read *read_new(struct rpc_call *call, struct replica_request *request) {
     struct read *read = calloc(1, sizeof *read);
     CHECK(read != NULL); /* gRPC itself ends the process when memory is gone */
     if (call != NULL)
@@ -307,7 +327,8 @@ static struct read *read_new(struct readers *readers, struct replica_request *re
 }
 
 static void port_take(void *context, struct replica_request *request) {
-    enqueue(context, NEW_READS, read_new(context, request));
+    struct readers *readers = context;
+    enqueue(readers, NEW_READS, read_new(readers->config.call_of(request), request));
 }
 
 static bool port_reserve(void *context, struct replica_request *request, size_t bytes) {
@@ -316,9 +337,10 @@ static bool port_reserve(void *context, struct replica_request *request, size_t 
     bytes = least(WRITE_COPIES * bytes, WRITE_RESERVED_BYTES_MAX);
     if (call == NULL || rpc_call_reserve_response(call, bytes))
         return true;
-    struct read *read = read_new(readers, request);
-    read->reply.memory->class = ADMISSION_LISTS;
+    struct read *read = read_new(call, request);
+    read->reply.memory->class = rpc_large_reply_class(bytes);
     read->reply.needed_bytes = bytes;
+    read->blocks_at_ms = clock_ms() + BLOCKING_MS_MAX;
     wait_for_memory(readers, read);
     return false;
 }

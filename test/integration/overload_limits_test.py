@@ -135,7 +135,39 @@ def writes_wait_for_the_memory_of_their_responses(story):
     slow.is_fast.set()
     expect_served(calls)
     expect(all(VALUE in call.result() for call in calls))
-    wait_until(lambda: admission(server, "used_bytes", "lists") == 0, 20, "free memory")
+    wait_until(lambda: admission(server, "used_bytes", "pages") == 0, 20, "free memory")
+
+
+def swap_beside_slow_readers(story, reader_count, megabytes, name):
+    """Fills a class of responses, and then begins enough puts with large responses to fill the gate."""
+    server = story.server(MEMORY_MB=128).start()
+    for number in range(megabytes):
+        server.put(bulk.key(number), VALUE)
+    server.put("swapped", bytes(1 << 20))
+    slow, client = SlowLink(story, server, 100_000), server.client()
+    reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(reader_count)]
+    wait_until(lambda: admission(server, "used_bytes", name) > 32 << 20, 20, "a full class")
+    swaps = [begin(client, "Put", key=b"swapped", value=bytes(50_000), prev_kv=True) for _ in range(250)]
+    return server, slow, reads, swaps
+
+
+@test
+def a_slow_list_does_not_delay_writes_that_return_a_value(story):
+    _, _, reads, swaps = swap_beside_slow_readers(story, 2, 40, "lists")
+    expect_served(swaps[:10])
+    expect(not any(call.done() for call in reads), "the writes waited for a list")
+
+
+@test
+def writes_that_wait_for_slow_readers_let_small_requests_pass(story):
+    server, slow, reads, swaps = swap_beside_slow_readers(story, 8, 7, "pages")
+    wait_until(lambda: admission(server, "used_bytes", "bulk_requests") > 6 << 20 or swaps[-1].done(),
+               20, "a full gate")
+    bulk.call(server.client(), "Put", key=b"small")
+    expect(not any(call.done() for call in reads), "a small put waited for the slow readers")
+    slow.is_fast.set()
+    expect_served(reads)
+    expect(all(CallFailed("Put", call).is_not_applied for call in swaps if call.exception()))
 
 
 @test

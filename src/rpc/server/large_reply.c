@@ -121,10 +121,8 @@ static enum status refuse_too_large(struct building *b, size_t bytes, size_t lim
     return STATUS_ABORTED;
 }
 
-/* Pages and lists are separate classes, so that a long list never delays a page. */
 static void choose_class(struct admission_reservation *memory, size_t bytes) {
-    enum admission_class class =
-        bytes > ADMISSION_PAGE_BYTES_MAX ? ADMISSION_LISTS : ADMISSION_PAGES;
+    enum admission_class class = rpc_large_reply_class(bytes);
     if (bytes > memory->bytes && class != memory->class) {
         admission_release(memory);
         memory->class = class;

@@ -27,9 +27,16 @@ struct rpc_large_reply {
  * should be given by rpc_reply(). */
 bool rpc_call_is_congested(const struct rpc_call *call);
 
+/* Pages and lists are separate classes, so that a long list never delays a page. */
+static inline enum admission_class rpc_large_reply_class(size_t bytes) {
+    return bytes > ADMISSION_PAGE_BYTES_MAX ? ADMISSION_LISTS : ADMISSION_PAGES;
+}
+
 /* Reserves memory for the response to a write, before it is executed. False: the write must wait
- * for ADMISSION_LISTS with a large reply, and then call rpc_large_reply_resume_write(). */
+ * for it with a large reply, and then call rpc_large_reply_resume_write(). */
 MUST_USE bool rpc_call_reserve_response(struct rpc_call *call, size_t bytes);
+/* How much of ADMISSION_SMALL_REQUESTS the call holds at the gate until it has its response. */
+size_t rpc_call_small_bytes(const struct rpc_call *call);
 /* Passes the granted memory to the call. Returns how long the server may now work on it. */
 uint64_t rpc_large_reply_resume_write(struct rpc_large_reply *reply);
 

@@ -40,28 +40,39 @@ void rpc__answer_take_buffer(struct rpc_call *call, struct rpc__answer *answer,
 bool rpc_call_reserve_response(struct rpc_call *call, size_t bytes) {
     bool is_large = rpc__is_large_write(call, bytes);
     admission_reservation_init(&call->memory, call->queue->server->admission,
-                               is_large ? ADMISSION_LISTS : ADMISSION_RESPONSES, call->client);
+                               is_large ? rpc_large_reply_class(bytes) : ADMISSION_RESPONSES,
+                               call->client);
     return admission_reserve(&call->memory, bytes, clock_ms());
+}
+
+size_t rpc_call_small_bytes(const struct rpc_call *call) {
+    const struct admission_ticket *ticket = &call->receipt.ticket;
+    return ticket->class == ADMISSION_SMALL_REQUESTS ? ticket->taken_bytes : 0;
 }
 
 /* The write has taken effect and its results are only borrowed, so its response cannot wait. It
  * exceeds its reservation if other writes have enlarged its keys meanwhile, and may then fill the
  * pool. Account 0 holds the copies of such responses that wait on links to other nodes. */
-static bool may_keep(const struct rpc_call *call, size_t bytes) {
+static bool may_keep(const struct rpc_call *call, enum admission_class class, size_t bytes) {
     const struct rpc_server *server = call->queue->server;
-    size_t used_bytes = admission_used(server->admission, ADMISSION_LISTS) +
+    size_t used_bytes = admission_used(server->admission, class) +
                         admission_used_by(server->admission, ADMISSION_RESPONSES, 0);
+    size_t list_bytes =
+        class == ADMISSION_PAGES ? admission_used(server->admission, ADMISSION_LISTS) : 0;
     size_t more_bytes = bytes - least(bytes, call->memory.bytes);
     return more_bytes == 0 || used_bytes <= call->memory.bytes ||
-           used_bytes + more_bytes <= admission_parts(server->memory_bytes, ADMISSION_POOL_PARTS);
+           used_bytes + list_bytes + more_bytes <=
+               admission_parts(server->memory_bytes, ADMISSION_POOL_PARTS);
 }
 
 static void charge_large_write(struct rpc_call *call, struct rpc__answer *answer, size_t bytes) {
     struct admission *admission = call->queue->server->admission;
-    struct rpc__charge *charge = rpc__charge_new(admission, ADMISSION_LISTS, call->client);
+    enum admission_class class =
+        rpc_large_reply_class(bytes > call->memory.bytes ? bytes : call->memory.bytes);
+    struct rpc__charge *charge = rpc__charge_new(admission, class, call->client);
     struct rpc__reply_buffer buffer = {0};
     const grpc_slice head = answer->body;
-    if (may_keep(call, bytes)) {
+    if (may_keep(call, class, bytes)) {
         admission_resize(&charge->memory,
                          2 * bytes); /* malloc keeps the earlier copies for a while */
         buffer = rpc__reply_buffer_new(charge, bytes);
