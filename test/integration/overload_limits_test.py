@@ -123,6 +123,22 @@ def a_slow_reader_keeps_its_list_while_another_waits(story):
 
 
 @test
+def a_get_passes_slow_readers_of_pages(story):
+    server = story.server(MEMORY_MB=128).start()
+    for number in range(7):
+        server.put(bulk.key(number), VALUE)
+    slow, client = SlowLink(story, server, 100_000), server.client()
+    reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(8)]
+    wait_until(lambda: admission(server, "used_bytes", "pages") > 32 << 20, 20, "a full class")
+    for number in range(7):
+        expect(bulk.call(client, "Range", key=bulk.key(number)).kvs[0].value == VALUE)
+    expect(admission(server, "wait_seconds_total", "pages") == 0, "a get waited for the slow readers")
+    slow.is_fast.set()
+    expect_served(reads)
+    wait_until(lambda: admission(server, "used_bytes", "responses") == 0, 20, "free memory")
+
+
+@test
 def writes_wait_for_the_memory_of_their_responses(story):
     server = story.server(MEMORY_MB=64).start()
     for number in range(60):
