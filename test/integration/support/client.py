@@ -33,7 +33,8 @@ class CallFailed(Exception):
         self.metadata = {key: value for key, value in error.trailing_metadata() or ()}
         self.was_not_sent = self.detail.startswith(_NEVER_SENT)
         # gRPC 1.51 reads errno too late after connect(), and now and then takes it for a failure.
-        self.is_spurious = self.was_not_sent and self.detail.endswith("Invalid argument")
+        is_tcp_without_file = "ipv4:" in self.detail and self.detail.endswith("No such file or directory")
+        self.is_spurious = self.was_not_sent and (is_tcp_without_file or self.detail.endswith("Invalid argument"))
         self.is_not_applied = self.metadata.get("phalanx-outcome") == "not-applied"
         mark = ", not applied" if self.is_not_applied else ""
         super().__init__(f"{method}: {self.code.name}{mark}: {self.detail}")

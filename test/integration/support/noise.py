@@ -23,7 +23,7 @@ import grpc
 import websocket
 from google.protobuf import json_format
 
-from support.client import Client
+from support.client import CallFailed, Client
 from support.proto import etcd_kv, etcd_lease, etcd_watch, kv
 from support.server import DIE_WITH_THE_TEST
 
@@ -198,7 +198,8 @@ def _repeat(make_calls, outcomes):
                     outcomes[f"refused {refusal}"] += 1
                     time.sleep(BACKOFF_S)
         except grpc.RpcError as error:
-            outcomes[f"{error.code().name}: {error.details()}"] += 1
+            if not CallFailed("noise", error).is_spurious:
+                outcomes[f"{error.code().name}: {error.details()}"] += 1
         except (OSError, http.client.HTTPException, websocket.WebSocketException) as error:
             outcomes[type(error).__name__] += 1
         time.sleep(BACKOFF_S)
