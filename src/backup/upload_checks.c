@@ -226,7 +226,8 @@ static void continue_span(struct backup_uploader *u, const struct backup_shared 
     struct backup_shared *shared = backup__lock(u);
     if (!seen->has_position ||
         span.until.index < least(seen->shipped_index, u->checks.visible_index) ||
-        (is_first && span.until.index > shared->shipped_index)) {
+        ((is_first || shared->gap_at_ms != 0) && span.until.index > shared->shipped_index)) {
+        shared->gap_at_ms = 0;
         shared->shipped_index = span.until.index;
         shared->until_ms = span.until.at_ms;
     }

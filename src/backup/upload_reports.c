@@ -62,6 +62,22 @@ static const struct node_member *find_leader(const struct node_report *report) {
     return NULL;
 }
 
+/* A leader that has caught up by a snapshot may lack entries that are not archived yet. */
+static void compare_logs(struct backup_shared *shared, const struct node_report *report,
+                         const struct node_member *leader) {
+    raft_index next = shared->shipped_index + 1;
+    shared->has_leaders_entries = leader && leader->digest.archive.index > 0 &&
+                                  leader->digest.log.first > next &&
+                                  report->members[0].digest.log.first <= next;
+    shared->peers_first_index = 0;
+    for (size_t i = 1; i < report->member_count; i++) {
+        const struct node_digest *digest = &report->members[i].digest;
+        if (report->members[i].is_connected && digest->archive.is_enabled &&
+            (shared->peers_first_index == 0 || digest->log.first < shared->peers_first_index))
+            shared->peers_first_index = digest->log.first;
+    }
+}
+
 static void take_position(struct backup_uploader *u, const struct node_archive *told) {
     struct backup_shared *shared = &u->shared;
     /* Never move back: a new leader's report may be older than this node's truncated log. */
@@ -90,6 +106,7 @@ static void follow(struct backup_uploader *u, const struct node_member *leader,
         shared->leader_heard_at_ms = clock_ms();
     *u->heartbeat.text = '\0'; /* the leader writes it */
     shared->unprotected_from_ms = 0;
+    shared->gap_at_ms = 0;
     shared->served_requests = shared->base_requests;
     shared->is_leader_barred =
         !is_compatible || ((told->has_settings || *told->problem) && told->writer == 0);
@@ -179,6 +196,7 @@ void backup_uploader_report(struct backup_uploader *uploader, struct node_report
     compare_members(uploader, report);
     if (leader)
         follow(uploader, leader, own);
+    compare_logs(&uploader->shared, report, leader);
     bool is_told = leader && !shared->is_leader_barred;
     own->index = shared->shipped_index;
     own->from_ms = shared->from_ms;

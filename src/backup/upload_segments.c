@@ -14,6 +14,9 @@
 /* Longer than the time between two reports, and shorter than the data loss that is promised. */
 #define LEADER_SILENCE_MS 1300
 
+/* How long a leader waits for another member's upload, once the store responds. */
+#define GAP_WAIT_MS 20000
+
 /* Stores date their responses to the second, and may be slow to send them. */
 #define STORE_CLOCK_ERROR_MS 30000
 
@@ -86,6 +89,17 @@ static enum status write_segment(struct backup_archive *a, struct backup_object 
     return backup__write(a, object, backup__bytes(&a->content));
 }
 
+/* Whether another member may still upload the entries from `first` on. A check then finds them. */
+static bool awaits_member(struct backup_uploader *u, raft_index first) {
+    struct backup_shared *shared = backup__lock(u);
+    bool is_held = shared->peers_first_index != 0 && shared->peers_first_index <= first;
+    if (is_held && (shared->gap_at_ms == 0 || *u->bases.problem.text))
+        shared->gap_at_ms = clock_ms() + GAP_WAIT_MS;
+    bool awaits = clock_ms() < shared->gap_at_ms || shared->shipped_index >= first;
+    backup__unlock(u);
+    return awaits;
+}
+
 static enum status upload_segment(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_archive *a = u->segments.archive;
     struct segment s = {.uploader = u,
@@ -95,6 +109,11 @@ static enum status upload_segment(struct backup_uploader *u, const struct backup
     a->keys = seen->keys;
     a->content.len = 0;
     enum status status = backup__read_log(u, s.object.first, seen->applied_index, add_entry, &s);
+    if (status == STATUS_NOT_FOUND && seen->leads && awaits_member(u, s.object.first))
+        return FAILURE(&a->failure, status,
+                       "the leader waits for another member to upload entry %" PRIu64
+                       ", which its own log lacks",
+                       s.object.first);
     bool is_lost = status == STATUS_NOT_FOUND || status == STATUS_CORRUPT;
     if (is_lost && seen->leads && seen->flushed_index > seen->shipped_index) {
         log_error("backup has a gap: the log no longer has these entries, so a new base follows",
@@ -133,7 +152,7 @@ static void work(struct backup_uploader *u) {
     bool is_alone = u->is_stopping || !seen.has_leader || seen.is_leader_barred ||
                     clock_ms() > seen.leader_heard_at_ms + LEADER_SILENCE_MS;
     bool has_entries = seen.shipped_index < seen.applied_index;
-    if (!backup__may_upload(&seen) || !(seen.leads || is_alone))
+    if (!backup__may_upload(&seen) || !(seen.leads || is_alone || seen.has_leaders_entries))
         return;
     if (!has_entries) {
         if (u->segments.backoff_ms > 0) /* a check has found the entries of a failed upload */

@@ -55,6 +55,7 @@ void backup__start_span(struct backup_uploader *u, raft_index index_max, bool is
     shared->from_ms = 0;
     shared->base_requests++;
     shared->gaps_total += is_gap;
+    shared->gap_at_ms = 0;
     if (shared->unprotected_from_ms == 0)
         shared->unprotected_from_ms = clock_ms();
     backup__unlock(u);

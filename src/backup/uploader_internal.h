@@ -58,8 +58,10 @@ struct backup_shared {
 
     /* From the other members. */
     struct backup_agreement agreement;
-    bool is_leader_barred;   /* the leader does not upload to this member's archive */
-    uint64_t leader_base_id; /* 0: the leader has no base */
+    bool is_leader_barred;    /* the leader does not upload to this member's archive */
+    uint64_t leader_base_id;  /* 0: the leader has no base */
+    bool has_leaders_entries; /* this log has entries that the archive and the leader's log lack */
+    raft_index peers_first_index; /* the oldest entry in the log of another member; 0: unknown */
 
     /* This member's own view of the archive. */
     bool has_keys; /* the configured keys, if any, are loaded */
@@ -79,6 +81,7 @@ struct backup_shared {
     uint64_t verified_at_ms;   /* 0: not yet */
 
     /* On the leader. */
+    uint64_t gap_at_ms; /* until then it waits for entries that its log lacks; 0: it lacks none */
     struct backup_object base; /* the newest base; `bytes` is the total size of its parts */
     uint64_t base_logged_ms;
     uint64_t base_seen_at_ms; /* when this member first knew of `base_id` */
