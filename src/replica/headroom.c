@@ -15,7 +15,7 @@
 #define SLACK_DIVISOR 32
 #define SLACK_BYTES_MAX (512 * KIB)
 
-/* A compaction frees this share of the state more than is missing, so that it serves many writes. */
+/* A compaction frees this share of the state more than is missing, to serve many writes. */
 #define MARGIN_DIVISOR 256
 
 /* The disk space that is kept for the next growth of the state file, as a share of the state. */
@@ -32,7 +32,7 @@
 #define DEFRAGMENT_RETRY_FACTOR 10
 
 /* In a large store, the steps take longer than a client waits. So a write that has waited this long
- * may exceed the quota, by up to this share of it. The delay keeps writes from outrunning a step. */
+ * may exceed the quota, by up to this share of it. The delay lets a step outrun the writes. */
 #define OVERDRAFT_DELAY_MS 500
 #define OVERDRAFT_DIVISOR 32
 

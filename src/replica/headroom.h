@@ -1,7 +1,7 @@
 /* Keeps the state below its quota and the end of its disk, for as long as its live data fits.
  *
  * The headroom is the space that the state can still take. Only a flush measures it, so near the
- * limit flushes come early, and writes wait for them. While it is short, a node repeats these steps:
+ * limit flushes come early, and writes wait for them. While it is short, a node takes these steps:
  *
  *     DEFRAGMENTING <──> IDLE ──> MEASURING ──> COMPACTING ──┐
  *                         ^           │           │   ^      │
@@ -11,7 +11,7 @@
  * COMPACTING     The leader has compacted as much of the oldest history as is missing, and flushes
  *                again. Recent history goes only for a write that does not fit.
  * DEFRAGMENTING  Compaction has left gaps in pages instead of freeing them, so the node copies its
- *                state. Each member decides that for itself, and a leader compacts nothing meanwhile.
+ *                state. Each member decides for itself, and a leader compacts nothing meanwhile.
  *
  * A write that does not fit waits for these steps. A node counts as full only if none can help. */
 #ifndef PHALANX_REPLICA_HEADROOM_H

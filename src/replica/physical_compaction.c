@@ -1,5 +1,6 @@
-/* A physical compaction gets its response once the state on the disk has shrunk, because maintenance
- * jobs read the size next. It has taken effect before that, so it also succeeds at its deadline. */
+/* A physical compaction gets its response once the state on the disk has shrunk, because
+ * maintenance jobs read the size next. It has taken effect before that, so it also succeeds at its
+ * deadline. */
 #include "replica/internal.h"
 
 bool replica__awaits_freeing(struct replica *r, int64_t revision) {

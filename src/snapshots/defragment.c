@@ -107,7 +107,7 @@ static void on_ended(struct callback *callback) {
     CHECK(sem_post(&job->resumed) == 0);
 }
 
-/* Only an operator's request may use up the disk. Each step checks, as others can share the disk. */
+/* Only an operator's request may use up the disk. Each step checks, as others can share it. */
 static bool may_copy(const struct job *job) {
     return job->call || store_defragment_fits(job->old->store);
 }

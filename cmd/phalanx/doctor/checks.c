@@ -239,7 +239,8 @@ static void check_name(struct doctor *d, const struct doctor_member *m) {
                   "restart it. A node that has already joined also needs --adopt");
 }
 
-/* `systemctl enable --now` does not restart a service that was started before its file was edited. */
+/* `systemctl enable --now` does not restart a service that was started before its file was
+ * edited. */
 static void check_restart(struct doctor *d, const struct doctor_member *m) {
     static const char *const names[] = {"PEERS", "SEEDS", "DISCOVERY_DNS"};
     if (!cli_host_is_local(m->address) || !m->pages[DOCTOR_SETTINGS])

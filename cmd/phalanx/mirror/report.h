@@ -25,8 +25,8 @@ enum mirror_state {
 struct mirror_report {
     enum mirror_state state;
     int64_t revision; /* of the files in place */
-    /* The content that `state` is about. A compaction can hide the revision of a delete, but not its
-     * effect on the number of keys. */
+    /* The content that `state` is about. A compaction can hide the revision of a delete, but not
+     * its effect on the number of keys. */
     int64_t target_revision;
     int64_t key_count;
     bool lacks_slash;       /* the mirror's prefix also matches keys beside the folder */
