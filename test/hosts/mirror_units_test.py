@@ -2,7 +2,6 @@
 
 A boot stops the services, and then starts multi-user.target, so systemd orders them in one transaction."""
 
-import os
 import shutil
 
 import manual
@@ -55,7 +54,7 @@ def nginx_starts_at_every_boot_while_a_push_is_rejected(story):
         host.run(PUSH)
         boot("blue")
         said = host.run(f"! {PUSH} -wait 1m")
-        expect(f"{os.uname().nodename}: rejected" in said and 'unknown directive "retrun"' in said, said)
+        expect("node-1: rejected" in said and 'unknown directive "retrun"' in said, said)
     edit("return 200 green")
     host.run(PUSH + " -wait 1m")
     wait_until(lambda: host.run("curl -sk https://127.0.0.1") == "green", 30, "the reload")
