@@ -52,20 +52,6 @@ void admission_unref(struct admission *admission) {
 
 /* ---- Use ------------------------------------------------------------------------------------- */
 
-void admission__take(struct admission *admission, enum admission_class class,
-                     admission_client client, size_t bytes) {
-    atomic_size_t *account = &admission->accounts[admission_account(client)].bytes[class];
-    atomic_fetch_add_explicit(&admission->classes[class].used_bytes, bytes, memory_order_relaxed);
-    atomic_fetch_add_explicit(account, bytes, memory_order_relaxed);
-}
-
-void admission__give_back(struct admission *admission, enum admission_class class,
-                          admission_client client, size_t bytes) {
-    atomic_size_t *account = &admission->accounts[admission_account(client)].bytes[class];
-    CHECK(atomic_fetch_sub_explicit(account, bytes, memory_order_relaxed) >= bytes);
-    atomic_fetch_sub_explicit(&admission->classes[class].used_bytes, bytes, memory_order_relaxed);
-}
-
 size_t admission_used(const struct admission *admission, enum admission_class class) {
     return atomic_load_explicit(&admission->classes[class].used_bytes, memory_order_relaxed);
 }

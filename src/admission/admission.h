@@ -50,9 +50,9 @@ struct admission_reservation {
     /* Read-only for the owner. */
     atomic_size_t bytes;
     size_t wanted_bytes; /* 0: it does not wait */
+    uint64_t waits_since_ms;
     /* Private. */
     bool has_waited;
-    uint64_t waits_since_ms;
     uint64_t awaits_since_ms; /* 0: it does not wait for its client */
     size_t backlog_bytes;     /* the most that its connection has had to move since then */
 };
@@ -74,6 +74,8 @@ bool admission_has_waiting(const struct admission *admission, enum admission_cla
 
 /* Sets the size without checking limits. Use this for memory that is already allocated. */
 void admission_resize(struct admission_reservation *r, size_t bytes);
+/* The same, in a class that may be another one. */
+void admission_move(struct admission_reservation *r, enum admission_class class, size_t bytes);
 /* Releases up to `bytes`. Several threads may do this at once. */
 void admission_shrink_by(struct admission_reservation *r, size_t bytes);
 void admission_release(struct admission_reservation *r);
@@ -87,10 +89,8 @@ void admission_stop_awaiting(struct admission_reservation *r);
 /* The client has received a large response: see admission_is_receiving_pages(). */
 void admission_note_progress(struct admission_reservation *r, uint64_t at_ms);
 
-/* Whether a client has stalled on `bytes` that it could have sent or read from `since_ms` on. */
-bool admission_has_stalled(const struct admission *admission, admission_client client,
-                           enum admission_direction direction, size_t bytes, uint64_t since_ms,
-                           uint64_t now_ms);
+/* Whether `r` awaits a client that has stalled. */
+bool admission_has_stalled(struct admission_reservation *r, uint64_t now_ms);
 /* Somebody lacks `bytes` of a class. 0: its waiters have only used up their own shares. */
 void admission_relieve(struct admission *admission, enum admission_class class, size_t bytes,
                        uint64_t now_ms);

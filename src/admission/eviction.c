@@ -17,29 +17,38 @@
 /* What a running read counts for, because it reserves memory only once it knows its size. */
 #define RUNNING_BYTES (4 * MIB)
 
-/* A socket does not tell which call its bytes belong to. So other traffic on the connection covers
- * for a stalled call, but only for as long as `bytes` take at the minimal rate. */
-bool admission_has_stalled(const struct admission *admission, admission_client client,
-                           enum admission_direction direction, size_t bytes, uint64_t since_ms,
-                           uint64_t now_ms) {
-    if (now_ms < since_ms + ADMISSION_STALL_MS || PLANTED(stalled_are_kept))
-        return false;
-    uint64_t overdue_ms = now_ms - since_ms - ADMISSION_STALL_MS;
-    uint64_t at_ms = admission->meter ? admission->meter(client, direction, now_ms) : NODE_UNKNOWN;
-    if (at_ms == NODE_UNKNOWN)
-        return overdue_ms >= bytes / UNMETERED_BYTES_PER_MS;
-    return now_ms >= at_ms + ADMISSION_STALL_MS ||
-           overdue_ms >= bytes / ADMISSION_BYTES_PER_MS_MIN || PLANTED(progress_is_ignored);
+static bool is_request(enum admission_class class) {
+    return class >= ADMISSION_SMALL_REQUESTS && class <= ADMISSION_HTTP_UPLOADS;
 }
 
-/* An item may be behind all others of its connection. Shared watch events may be charged
- * to another client, so one message of them is added. */
+/* An item may be behind all others that its connection moves in the same direction. One message is
+ * added for a request, whose size is a guess, and for events, which another client may pay for. */
 static void note_backlog(struct admission_reservation *r) {
-    size_t bytes = r->class == ADMISSION_EVENTS ? WATCH_READ_BYTES_MAX : 0;
-    for (enum admission_class i = ADMISSION_HTTP_UPLOADS; i <= ADMISSION_HTTP_LISTS; i++)
-        bytes += admission_used_by(r->admission, i, r->entry.client);
+    size_t bytes = is_request(r->class)           ? REQUEST_BYTES_MAX
+                   : r->class == ADMISSION_EVENTS ? WATCH_READ_BYTES_MAX
+                                                  : 0;
+    for (enum admission_class i = ADMISSION_BULK_REQUESTS; i <= ADMISSION_HTTP_LISTS; i++)
+        if (is_request(i) == is_request(r->class))
+            bytes += admission_used_by(r->admission, i, r->entry.client);
     if (bytes > r->backlog_bytes)
         r->backlog_bytes = bytes;
+}
+
+/* A socket does not tell which call its bytes belong to. So other traffic on the connection covers
+ * for a stalled call, but only for as long as its backlog takes at the minimal rate. */
+bool admission_has_stalled(struct admission_reservation *r, uint64_t now_ms) {
+    uint64_t due_at_ms = r->awaits_since_ms + ADMISSION_STALL_MS;
+    note_backlog(r);
+    if (r->awaits_since_ms == 0 || now_ms < due_at_ms || PLANTED(stalled_are_kept))
+        return false;
+    admission_meter *meter = r->admission->meter;
+    enum admission_direction direction =
+        is_request(r->class) ? ADMISSION_FROM_CLIENT : ADMISSION_TO_CLIENT;
+    uint64_t at_ms = meter != NULL ? meter(r->entry.client, direction, now_ms) : NODE_UNKNOWN;
+    if (at_ms == NODE_UNKNOWN)
+        return now_ms >= due_at_ms + r->backlog_bytes / UNMETERED_BYTES_PER_MS;
+    return now_ms >= at_ms + ADMISSION_STALL_MS || PLANTED(progress_is_ignored) ||
+           now_ms >= due_at_ms + r->backlog_bytes / ADMISSION_BYTES_PER_MS_MIN;
 }
 
 /* ---- Holders --------------------------------------------------------------------------------- */
@@ -97,12 +106,7 @@ static bool is_in_the_way(const struct admission_reservation *r, enum admission_
 }
 
 bool admission_take_eviction(struct admission_reservation *r, uint64_t now_ms) {
-    enum admission_direction direction =
-        r->class == ADMISSION_HTTP_UPLOADS ? ADMISSION_FROM_CLIENT : ADMISSION_TO_CLIENT;
-    note_backlog(r);
-    if (r->awaits_since_ms == 0 ||
-        !admission_has_stalled(r->admission, r->entry.client, direction, r->backlog_bytes,
-                               r->awaits_since_ms, now_ms))
+    if (!admission_has_stalled(r, now_ms))
         return false;
     for (enum admission_class class = ADMISSION_HTTP_LISTS; class >= ADMISSION_CALLS; class --) {
         if (is_in_the_way(r, class, now_ms)) {

@@ -36,13 +36,13 @@ void admission_gate_init(struct admission_gate *gate, struct admission *admissio
 
 static struct admission_prediction *slot_of(struct admission_gate *gate,
                                             const struct admission_ticket *ticket) {
-    uint64_t hash = mix_bits((uint64_t)ticket->method << 32 | ticket->entry.client);
+    uint64_t hash = mix_bits((uint64_t)ticket->method << 32 | ticket->memory.entry.client);
     return &gate->predictions[hash % ADMISSION_PREDICTIONS];
 }
 
 static bool is_about(const struct admission_prediction *prediction,
                      const struct admission_ticket *ticket) {
-    return prediction->is_set && prediction->client == ticket->entry.client &&
+    return prediction->is_set && prediction->client == ticket->memory.entry.client &&
            prediction->method == (uint16_t)ticket->method;
 }
 
@@ -51,7 +51,7 @@ static struct admission_prediction *prediction_of(struct admission_gate *gate,
                                                   const struct admission_ticket *ticket) {
     struct admission_prediction *prediction = slot_of(gate, ticket);
     if (!is_about(prediction, ticket))
-        *prediction = (struct admission_prediction){.client = ticket->entry.client,
+        *prediction = (struct admission_prediction){.client = ticket->memory.entry.client,
                                                     .method = (uint16_t)ticket->method,
                                                     .is_set = true};
     return prediction;
@@ -82,20 +82,13 @@ static bool is_below(const struct admission_gate *gate, enum admission_class cla
 
 static void take(struct admission_gate *gate, struct admission_ticket *ticket,
                  enum admission_class class) {
-    size_t expected =
+    size_t bytes =
         ticket->lane == ADMISSION_LANE_SMALL ? EXPECTED_SMALL_BYTES : ADMISSION_EXPECTED_BYTES;
+    if (ticket->message_bytes != ADMISSION_SIZE_UNKNOWN)
+        bytes = ticket->message_bytes + gate->request_bytes;
     ticket->place = ADMISSION_ADMITTED;
-    ticket->class = class;
-    ticket->taken_bytes = ticket->message_bytes == ADMISSION_SIZE_UNKNOWN
-                              ? expected
-                              : ticket->message_bytes + gate->request_bytes;
-    gate->held_bytes[class] += ticket->taken_bytes;
-    admission__take(gate->admission, class, ticket->entry.client, ticket->taken_bytes);
-}
-
-static void give_back(struct admission_gate *gate, const struct admission_ticket *ticket) {
-    gate->held_bytes[ticket->class] -= ticket->taken_bytes;
-    admission__give_back(gate->admission, ticket->class, ticket->entry.client, ticket->taken_bytes);
+    gate->held_bytes[class] += bytes;
+    admission_move(&ticket->memory, class, bytes);
 }
 
 static bool is_empty(const struct admission_gate *gate, enum admission_lane lane) {
@@ -134,7 +127,23 @@ static void admit(struct admission_gate *gate, struct admission_ticket *ticket) 
 
 static struct admission__account *account_of(struct admission_gate *gate,
                                              const struct admission_ticket *ticket) {
-    return &gate->admission->accounts[admission_account(ticket->entry.client)];
+    return &gate->admission->accounts[admission_account(ticket->memory.entry.client)];
+}
+
+static struct admission_ticket *ticket_of(struct admission_entry *entry) {
+    return CONTAINER_OF(entry, struct admission_ticket, memory.entry);
+}
+
+/* The ticket gives up its place, but keeps its memory. */
+static void vacate(struct admission_gate *gate, struct admission_ticket *ticket) {
+    if (ticket->place == ADMISSION_WAITING) {
+        admission_queue_remove(&gate->lanes[ticket->lane], &ticket->memory.entry);
+        gate->refusable_count -= ticket->is_refusable;
+        account_of(gate, ticket)->refusable_count -= ticket->is_refusable;
+    } else if (ticket->place == ADMISSION_ADMITTED) {
+        gate->held_bytes[ticket->memory.class] -= ticket->memory.bytes;
+    }
+    ticket->place = ADMISSION_OUTSIDE;
 }
 
 bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *ticket) {
@@ -148,7 +157,7 @@ bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *
         ticket->place = ADMISSION_WAITING;
         gate->refusable_count += ticket->is_refusable;
         account_of(gate, ticket)->refusable_count += ticket->is_refusable;
-        admission_queue_add(&gate->lanes[ticket->lane], &ticket->entry);
+        admission_queue_add(&gate->lanes[ticket->lane], &ticket->memory.entry);
     }
     return ticket->place == ADMISSION_ADMITTED;
 }
@@ -158,7 +167,7 @@ void admission_gate_enter_part(struct admission_gate *gate, struct admission_tic
     CHECK(ticket->place == ADMISSION_OUTSIDE && ticket->message_bytes <= whole->message_bytes);
     ticket->lane = lane_of_size(whole->message_bytes);
     if (ticket->lane == ADMISSION_LANE_BULK && whole->place == ADMISSION_ADMITTED)
-        take(gate, ticket, whole->class);
+        take(gate, ticket, whole->memory.class);
     else if (has_small_room(gate, ticket->lane))
         take(gate, ticket, ADMISSION_SMALL_REQUESTS);
     else
@@ -173,8 +182,7 @@ bool admission_gate_has_waiting(const struct admission_gate *gate) {
 static struct admission_ticket *find_next(const struct admission_gate *gate) {
     for (enum admission_lane lane = 0; lane < ADMISSION_LANES; lane++)
         if (!is_empty(gate, lane) && has_room(gate, lane))
-            return CONTAINER_OF(admission_queue_first(&gate->lanes[lane]), struct admission_ticket,
-                                entry);
+            return ticket_of(admission_queue_first(&gate->lanes[lane]));
     return NULL;
 }
 
@@ -182,7 +190,7 @@ static struct admission_ticket *find_next(const struct admission_gate *gate) {
 struct admission_ticket *admission_gate_next(struct admission_gate *gate) {
     struct admission_ticket *ticket;
     while ((ticket = find_next(gate)) != NULL) {
-        admission_gate_leave(gate, ticket);
+        vacate(gate, ticket);
         if (choose_lane(gate, ticket) == ticket->lane) {
             admit(gate, ticket);
             break;
@@ -202,13 +210,15 @@ void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket 
         prediction->doubt = DOUBT_MAX;
     else if (prediction->doubt > 0)
         prediction->doubt--;
-    if (ticket->place != ADMISSION_ADMITTED)
+    if (ticket->place != ADMISSION_ADMITTED) {
+        admission_resize(&ticket->memory, ticket->memory.bytes > 0 ? bytes : 0);
         return;
+    }
     /* While the bulk class is full, a bulk message keeps its class, so memory stays bounded. */
     bool is_moved =
         ticket->lane == ADMISSION_LANE_BULK && is_below(gate, ADMISSION_BULK_REQUESTS, 1);
-    give_back(gate, ticket);
-    take(gate, ticket, is_moved ? ADMISSION_BULK_REQUESTS : ticket->class);
+    vacate(gate, ticket);
+    take(gate, ticket, is_moved ? ADMISSION_BULK_REQUESTS : ticket->memory.class);
 }
 
 void admission_gate_demote(struct admission_gate *gate, struct admission_ticket *ticket) {
@@ -220,14 +230,8 @@ void admission_gate_demote(struct admission_gate *gate, struct admission_ticket 
 }
 
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket) {
-    if (ticket->place == ADMISSION_WAITING) {
-        admission_queue_remove(&gate->lanes[ticket->lane], &ticket->entry);
-        gate->refusable_count -= ticket->is_refusable;
-        account_of(gate, ticket)->refusable_count -= ticket->is_refusable;
-    } else if (ticket->place == ADMISSION_ADMITTED) {
-        give_back(gate, ticket);
-    }
-    ticket->place = ADMISSION_OUTSIDE;
+    vacate(gate, ticket);
+    admission_release(&ticket->memory);
 }
 
 size_t admission_refusable_count(const struct admission *admission, admission_client client) {
@@ -247,10 +251,9 @@ struct admission_ticket *admission_gate_find_excess(const struct admission_gate 
     for (enum admission_lane lane = 0; lane < ADMISSION_LANES; lane++) {
         for (struct admission_entry *oldest = admission_queue_first(&gate->lanes[lane]);
              oldest != NULL; oldest = admission_queue_next(oldest)) {
-            struct admission_ticket *newest =
-                CONTAINER_OF(oldest->older, struct admission_ticket, entry);
-            while (!newest->is_refusable && &newest->entry != oldest)
-                newest = CONTAINER_OF(newest->entry.older, struct admission_ticket, entry);
+            struct admission_ticket *newest = ticket_of(oldest->older);
+            while (!newest->is_refusable && &newest->memory.entry != oldest)
+                newest = ticket_of(newest->memory.entry.older);
             size_t count = admission_refusable_count(admission, oldest->client);
             if (newest->is_refusable && count >= most) {
                 most = count;

@@ -37,17 +37,15 @@ enum admission_place { ADMISSION_OUTSIDE, ADMISSION_WAITING, ADMISSION_ADMITTED 
 
 /* Tracks one message. The owner sets the first five fields while the ticket is outside. */
 struct admission_ticket {
-    struct admission_entry entry; /* its client */
-    uint32_t method;              /* any number that tells the methods apart */
-    bool is_small_method;         /* its messages are small unless the client shows otherwise */
-    bool
-        is_refusable; /* while it waits, its message may fill a window that nobody is charged for */
+    /* While the ticket is not admitted, this may cover its message in a class outside the gate. */
+    struct admission_reservation memory;
+    uint32_t method;      /* any number that tells the methods apart */
+    bool is_small_method; /* its messages are small unless the client shows otherwise */
+    bool is_refusable;    /* while it waits, its message may fill an uncharged window */
     size_t message_bytes; /* or ADMISSION_SIZE_UNKNOWN */
 
     enum admission_place place;
     enum admission_lane lane;
-    enum admission_class class; /* valid once admitted */
-    size_t taken_bytes;
 };
 
 struct admission_prediction {
@@ -88,8 +86,7 @@ struct admission_ticket *admission_gate_next(struct admission_gate *gate);
  * Returns a waiting ticket beyond that, the newest of the client with the most; or NULL. */
 struct admission_ticket *admission_gate_find_excess(const struct admission_gate *gate);
 
-/* Reports that the message has arrived. Corrects the prediction and, if the ticket is admitted,
- * the bytes charged to it. */
+/* Reports that the message has arrived. Corrects the prediction, and the ticket's memory. */
 void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket *ticket,
                            size_t bytes);
 /* Like admission_gate_leave(), and the client's next message to this method counts as bulk. */

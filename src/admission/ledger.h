@@ -46,10 +46,6 @@ static inline size_t admission__excess(size_t bytes, size_t limit) {
     return bytes > limit ? bytes - limit : 0;
 }
 
-void admission__take(struct admission *admission, enum admission_class class,
-                     admission_client client, size_t bytes);
-void admission__give_back(struct admission *admission, enum admission_class class,
-                          admission_client client, size_t bytes);
 size_t admission__borrowed(const struct admission *admission, enum admission_class class);
 /* The limit of a class, given what other classes borrow and the next waiting list needs. */
 size_t admission__limit_now(const struct admission *admission, enum admission_class class);

@@ -15,20 +15,35 @@ void admission_reservation_init(struct admission_reservation *r, struct admissio
                                         .class = class};
 }
 
+/* Books that `r` now holds `bytes` instead of `held`. The unsigned difference may wrap around. */
+static void book(const struct admission_reservation *r, size_t held, size_t bytes) {
+    if (bytes == held)
+        return;
+    struct admission *admission = r->admission;
+    atomic_size_t *own = &admission->accounts[admission_account(r->entry.client)].bytes[r->class];
+    CHECK(atomic_fetch_add_explicit(own, bytes - held, memory_order_relaxed) + bytes >= held);
+    atomic_fetch_add_explicit(&admission->classes[r->class].used_bytes, bytes - held,
+                              memory_order_relaxed);
+}
+
 void admission_resize(struct admission_reservation *r, size_t bytes) {
     size_t held = atomic_load_explicit(&r->bytes, memory_order_relaxed);
     atomic_store_explicit(&r->bytes, bytes, memory_order_relaxed);
-    if (bytes > held)
-        admission__take(r->admission, r->class, r->entry.client, bytes - held);
-    else if (bytes < held)
-        admission__give_back(r->admission, r->class, r->entry.client, held - bytes);
+    book(r, held, bytes);
+}
+
+void admission_move(struct admission_reservation *r, enum admission_class class, size_t bytes) {
+    if (class != r->class)
+        admission_release(r);
+    r->class = class;
+    admission_resize(r, bytes);
 }
 
 void admission_shrink_by(struct admission_reservation *r, size_t bytes) {
     size_t held = atomic_load(&r->bytes);
     while (!atomic_compare_exchange_weak(&r->bytes, &held, admission__excess(held, bytes)))
         ;
-    admission__give_back(r->admission, r->class, r->entry.client, least(held, bytes));
+    book(r, held, admission__excess(held, bytes));
 }
 
 /* ---- The rules of the classes ---------------------------------------------------------------- */

@@ -41,7 +41,7 @@ enum admission_rule {
 };
 
 /* X(identifier, label in metrics, reserve, maximum, ceiling in bytes, rule)
- * Eviction covers the classes from CALLS on. Those from HTTP_UPLOADS on wait for a socket. */
+ * Eviction covers the classes from CALLS on. Requests come before responses. */
 // clang-format off
 #define ADMISSION_CLASS_TABLE(X) \
     X(CONNECTIONS,    "connections",    2, 40, SIZE_MAX,            LONG_LIVED) \

@@ -44,13 +44,13 @@ void rpc__receipt_set_timed(struct rpc__queue *queue, struct rpc__receipt *recei
     if (is_timed)
         LIST_INSERT_HEAD(&queue->receipts.timed, receipt, link);
     receipt->is_timed = is_timed;
-    receipt->backlog_bytes = receipt->ticks = 0;
+    receipt->ticks = 0;
 }
 
 static void refuse(struct rpc__queue *queue, struct rpc__receipt *receipt, const char *reason) {
     admission_count_refusal(admission_of(queue), ADMISSION_SLOW_REQUESTS);
     /* Its data is freed, so the memory guard must not hold that against the connection. */
-    rpc__connection_delivered(receipt->ticket.entry.client,
+    rpc__connection_delivered(receipt->ticket.memory.entry.client,
                               admission_window_bytes(queue->server->memory_bytes));
     receipt->on_refused(receipt, reason);
     rpc__receipt_leave(queue, receipt);
@@ -60,7 +60,7 @@ static void refuse(struct rpc__queue *queue, struct rpc__receipt *receipt, const
  * not delay the first small request of another. */
 static bool has_begun_bulk(const struct admission_gate *gate,
                            const struct admission_ticket *ticket) {
-    admission_client client = ticket->entry.client;
+    admission_client client = ticket->memory.entry.client;
     return ticket->lane == ADMISSION_LANE_NEW &&
            admission_queue_find(&gate->lanes[ADMISSION_LANE_BULK], client) == NULL &&
            rpc__connection_undelivered_bytes(client) >= BEGUN_BYTES_MIN;
@@ -79,9 +79,8 @@ static void on_admit(struct rpc__job *job) {
             if (!admission_gate_enter(gate, ticket))
                 continue;
         }
-        admission_release(&receipt->memory);
         receipt->waited_ms = clock_ms() - receipt->waits_since_ms;
-        admission_count_wait(admission_of(queue), ticket->class, receipt->waited_ms);
+        admission_count_wait(admission_of(queue), ticket->memory.class, receipt->waited_ms);
         receipt->on_admitted(receipt);
         queue->unsettled++;
     }
@@ -108,7 +107,8 @@ static void on_measure(struct rpc__timer *timer) {
 
 static void describe(struct rpc__receipt *receipt, const struct rpc_server *server,
                      const struct rpc__route *route, admission_client client, size_t bytes) {
-    receipt->ticket.entry.client = client;
+    receipt->ticket.memory.admission = server->admission;
+    receipt->ticket.memory.entry.client = client;
     receipt->ticket.method = (uint32_t)(route - server->routes);
     receipt->ticket.is_small_method = route->bytes_max <= ADMISSION_SMALL_BYTES_MAX;
     receipt->ticket.message_bytes = bytes;
@@ -116,10 +116,8 @@ static void describe(struct rpc__receipt *receipt, const struct rpc_server *serv
 
 /* False: the message has to wait for admission. */
 static bool try_to_enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket)) {
-        admission_release(&receipt->memory);
+    if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket))
         return true;
-    }
     rpc__receipt_set_timed(queue, receipt, false);
     admit_later(queue); /* which also refuses what cannot wait */
     receipt->waits_since_ms = clock_ms();
@@ -134,14 +132,11 @@ static void enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
 
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes) {
     receipt->ticket.is_refusable = false;
-    if (receipt->memory.bytes > 0)
-        admission_resize(&receipt->memory, bytes);
     admission_gate_arrive(&queue->receipts.gate, &receipt->ticket, bytes);
     admit_later(queue);
 }
 
 void rpc__receipt_leave(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    admission_release(&receipt->memory);
     rpc__receipt_set_timed(queue, receipt, false);
     receipt->waited_ms = 0;
     admission_gate_leave(&queue->receipts.gate, &receipt->ticket);
@@ -202,32 +197,25 @@ void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
 
 /* ---- Slow senders ---------------------------------------------------------------------------- */
 
-/* A call may be behind all other messages of its connection. A stream may simply be idle. */
-static bool has_stalled(const struct admission *admission, struct rpc__receipt *receipt) {
-    admission_client client = receipt->ticket.entry.client;
-    if (receipt->is_of_stream && rpc__connection_undelivered_bytes(client) < BEGUN_BYTES_MIN)
+/* A stream may simply be idle. Ticks leave out the time in which this thread could not run. */
+static bool has_stalled(struct rpc__receipt *receipt) {
+    struct admission_reservation *memory = &receipt->ticket.memory;
+    if (receipt->is_of_stream &&
+        rpc__connection_undelivered_bytes(memory->entry.client) < BEGUN_BYTES_MIN)
         return true;
     uint64_t waited_ms = (uint64_t)receipt->ticks * TICK_MS;
-    size_t bytes = REQUEST_BYTES_MAX +
-                   admission_used_by(admission, ADMISSION_BULK_REQUESTS, client) +
-                   admission_used_by(admission, ADMISSION_SLOW_REQUESTS, client);
-    if (bytes > receipt->backlog_bytes)
-        receipt->backlog_bytes = bytes;
-    uint64_t now_ms = clock_ms();
-    return admission_has_stalled(admission, client, ADMISSION_FROM_CLIENT, receipt->backlog_bytes,
-                                 now_ms - least(now_ms, waited_ms), now_ms);
+    admission_await_client(memory, clock_ms() - waited_ms);
+    return waited_ms >= ADMISSION_STALL_MS && admission_has_stalled(memory, clock_ms());
 }
 
 /* Without memory outside the gate, a late message keeps its place, but never in the small class. */
 static void step_aside(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     struct admission_ticket *ticket = &receipt->ticket;
-    if (ticket->class == ADMISSION_BULK_REQUESTS &&
+    if (ticket->memory.class == ADMISSION_BULK_REQUESTS &&
         !admission_has_room(admission_of(queue), ADMISSION_SLOW_REQUESTS, ADMISSION_EXPECTED_BYTES))
         return;
-    admission_reservation_init(&receipt->memory, admission_of(queue), ADMISSION_SLOW_REQUESTS,
-                               ticket->entry.client);
-    admission_resize(&receipt->memory, ADMISSION_EXPECTED_BYTES);
     admission_gate_demote(&queue->receipts.gate, ticket);
+    admission_move(&ticket->memory, ADMISSION_SLOW_REQUESTS, ADMISSION_EXPECTED_BYTES);
 }
 
 static void age(struct rpc__queue *queue, struct rpc__receipt *receipt) {
@@ -236,12 +224,12 @@ static void age(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     if (++receipt->ticks < (ticket->lane == ADMISSION_LANE_BULK ? LATE_BULK_TICKS : LATE_TICKS))
         return;
     if (ticket->message_bytes != ADMISSION_SIZE_UNKNOWN) { /* the stream's owner still has it */
-        if (ticket->class == ADMISSION_SMALL_REQUESTS ||
+        if (ticket->memory.class == ADMISSION_SMALL_REQUESTS ||
             admission_has_room(admission, ADMISSION_ARRIVED, 0))
             rpc__receipt_leave(queue, receipt);
         else
             admission_relieve(admission, ADMISSION_ARRIVED, ticket->message_bytes, clock_ms());
-    } else if (has_stalled(admission, receipt)) {
+    } else if (has_stalled(receipt)) {
         if (receipt->is_of_stream)
             rpc__receipt_leave(queue, receipt);
         else
@@ -262,7 +250,7 @@ static void on_tick(struct rpc__timer *timer) {
     while (next != NULL) {
         struct rpc__receipt *receipt = next;
         next = LIST_NEXT(receipt, link);
-        if (has_waiting || receipt->is_of_stream || receipt->memory.bytes > 0)
+        if (has_waiting || receipt->is_of_stream || receipt->ticket.place == ADMISSION_OUTSIDE)
             age(queue, receipt);
     }
     if (has_waiting || !LIST_EMPTY(&queue->receipts.timed))

@@ -19,9 +19,6 @@ struct rpc__receipt {
     bool is_of_stream;             /* its sender may be idle */
     /* Ends the call or stream, whose message cannot wait or has stalled. */
     void (*on_refused)(struct rpc__receipt *receipt, const char *reason);
-    /* For a message that takes memory outside the gate, until it is admitted. */
-    struct admission_reservation memory;
-    size_t backlog_bytes; /* the most that its connection has had to send while it is timed */
     unsigned ticks;
 };
 

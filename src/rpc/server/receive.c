@@ -37,7 +37,7 @@ static void on_message(struct rpc__event *event, bool is_ok) {
         rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");
         return;
     }
-    rpc__connection_delivered(call->receipt.ticket.entry.client, call->message_bytes);
+    rpc__connection_delivered(call->client, call->message_bytes);
     if (call->receipt.ticket.place == ADMISSION_ADMITTED)
         begin(&call->receipt);
     else
@@ -89,11 +89,12 @@ static void begin_forwarded(struct rpc__receipt *receipt) {
 /* The follower's own gate bounds its small requests, so they are never refused here. */
 bool rpc__receive_forwarded(struct rpc_call *call, rpc__handler *on_admitted) {
     struct admission *admission = call->queue->server->admission;
+    struct admission_reservation *memory = &call->receipt.ticket.memory;
     size_t bytes = call->message_bytes;
-    admission_reservation_init(&call->receipt.memory, admission, ADMISSION_FORWARDED, call->client);
+    admission_reservation_init(memory, admission, ADMISSION_FORWARDED, call->client);
     if (bytes <= ADMISSION_SMALL_BYTES_MAX) {
-        admission_resize(&call->receipt.memory, bytes);
-    } else if (!admission_reserve(&call->receipt.memory, bytes, clock_ms())) {
+        admission_resize(memory, bytes);
+    } else if (!admission_reserve(memory, bytes, clock_ms())) {
         admission_count_refusal(admission, ADMISSION_FORWARDED);
         return false;
     }

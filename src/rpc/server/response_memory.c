@@ -47,7 +47,7 @@ bool rpc_call_reserve_response(struct rpc_call *call, size_t bytes) {
 
 size_t rpc_call_small_bytes(const struct rpc_call *call) {
     const struct admission_ticket *ticket = &call->receipt.ticket;
-    return ticket->class == ADMISSION_SMALL_REQUESTS ? ticket->taken_bytes : 0;
+    return ticket->memory.class == ADMISSION_SMALL_REQUESTS ? ticket->memory.bytes : 0;
 }
 
 /* The write has taken effect and its results are only borrowed, so its response cannot wait. It

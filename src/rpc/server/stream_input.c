@@ -62,6 +62,7 @@ static void drop_body(struct rpc__stream *stream) {
 /* A stream that was silent has lost its place at the gate, so a bulk message waits for another. */
 static void handle_message(struct rpc__stream *stream) {
     struct rpc__receipt *receipt = &stream->turn.receipt;
+    struct admission_reservation *memory = &receipt->ticket.memory;
     size_t bytes = grpc_byte_buffer_length(stream->body);
     if (bytes > stream->route->bytes_max) {
         drop_body(stream);
@@ -69,14 +70,13 @@ static void handle_message(struct rpc__stream *stream) {
         return;
     }
     rpc__receipt_arrive(stream->queue, receipt, bytes);
-    rpc__connection_delivered(receipt->ticket.entry.client, bytes);
+    rpc__connection_delivered(stream->client, bytes);
     bool has_place = bytes <= ADMISSION_SMALL_BYTES_MAX ||
                      receipt->ticket.place == ADMISSION_ADMITTED ||
                      stream->route->method->access == RPC__FOR_NODES;
-    if (receipt->memory.bytes == 0)
-        admission_reservation_init(&receipt->memory, stream->admission, ADMISSION_ARRIVED,
-                                   stream->client);
-    stream->is_over_limit = !has_place && !admission_reserve(&receipt->memory, bytes, clock_ms());
+    if (memory->bytes == 0)
+        memory->class = ADMISSION_ARRIVED;
+    stream->is_over_limit = !has_place && !admission_reserve(memory, bytes, clock_ms());
     if (stream->is_over_limit)
         admission_count_refusal(stream->admission, ADMISSION_ARRIVED);
     if (has_place || stream->is_over_limit || rpc__turn_take_again(&stream->turn))

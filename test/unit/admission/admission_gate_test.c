@@ -39,7 +39,7 @@ static int drop(void **state) {
 
 static struct admission_ticket *enter(admission_client client, size_t bytes) {
     struct admission_ticket *ticket = &tickets[ticket_count++];
-    *ticket = (struct admission_ticket){.entry.client = client,
+    *ticket = (struct admission_ticket){.memory = {.admission = admission, .entry.client = client},
                                         .is_refusable = bytes == ADMISSION_SIZE_UNKNOWN,
                                         .message_bytes = bytes};
     bool is_admitted = admission_gate_enter(&gate, ticket);
@@ -92,7 +92,9 @@ static void a_renewal_passes_a_flood_of_small_messages(void **state) {
         continue;
     assert_false(is_admitted(enter(WRITER, 10)));
     struct admission_ticket *renewal = &tickets[ticket_count++];
-    *renewal = (struct admission_ticket){.is_small_method = true, .message_bytes = 10};
+    *renewal = (struct admission_ticket){.memory.admission = admission,
+                                         .is_small_method = true,
+                                         .message_bytes = 10};
     assert_true(admission_gate_enter(&gate, renewal));
 }
 
@@ -113,7 +115,7 @@ static void a_late_sender_leaves_the_small_class(void **state) {
     struct admission_ticket *late = enter(WRITER, ADMISSION_SIZE_UNKNOWN);
     admission_gate_demote(&gate, late);
     assert_int_equal(admission_used(admission, ADMISSION_SMALL_REQUESTS), 0);
-    assert_int_equal(enter(WRITER, ADMISSION_SIZE_UNKNOWN)->class, ADMISSION_BULK_REQUESTS);
+    assert_int_equal(enter(WRITER, ADMISSION_SIZE_UNKNOWN)->memory.class, ADMISSION_BULK_REQUESTS);
 }
 
 /* Tickets enter, arrive and leave in any order. None may wait at an empty gate. */
@@ -126,7 +128,7 @@ static void random_traffic_drains(void **state) {
         if (ticket->place == ADMISSION_OUTSIDE)
             enter((admission_client)(mix_next(&random) % 9 * 64), ADMISSION_SIZE_UNKNOWN);
         else if (is_admitted(ticket) && ticket->message_bytes == ADMISSION_SIZE_UNKNOWN)
-            admission_gate_arrive(&gate, ticket, ticket->entry.client < 256 ? 100 : MIB);
+            admission_gate_arrive(&gate, ticket, ticket->memory.entry.client < 256 ? 100 : MIB);
         else
             admission_gate_leave(&gate, ticket);
         while (admission_gate_next(&gate) != NULL)
@@ -146,7 +148,9 @@ static void the_parts_of_bulk_messages_do_not_pass_through_the_small_class(void 
     assert_true(is_admitted(whole));
     admission_gate_arrive(&gate, whole, MIB);
     struct admission_ticket *part = &tickets[ticket_count++];
-    *part = (struct admission_ticket){.entry.client = OTHER_WRITER, .message_bytes = MIB};
+    *part =
+        (struct admission_ticket){.memory = {.admission = admission, .entry.client = OTHER_WRITER},
+                                  .message_bytes = MIB};
     admission_gate_enter_part(&gate, part, whole);
     admission_gate_leave(&gate, whole);
     assert_false(is_admitted(enter(OTHER_WRITER + 10, ADMISSION_SIZE_UNKNOWN)));
@@ -185,7 +189,8 @@ static size_t count_admitted(size_t memory_bytes, size_t gate_count, size_t busy
     for (size_t i = 0; i < busy_count; i++) {
         busy = (struct admission_gate){0};
         admission_gate_init(&busy, node, gate_count);
-        while (admission_gate_enter(&busy, &(struct admission_ticket){.message_bytes = bytes}))
+        while (admission_gate_enter(&busy, &(struct admission_ticket){.memory.admission = node,
+                                                                      .message_bytes = bytes}))
             count++;
     }
     admission_unref(node);
