@@ -114,20 +114,15 @@ static void describe(struct rpc__receipt *receipt, const struct rpc_server *serv
     receipt->ticket.message_bytes = bytes;
 }
 
-/* False: the message has to wait for admission. */
-static bool try_to_enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket))
-        return true;
+static void enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+    if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket)) {
+        receipt->on_admitted(receipt);
+        return;
+    }
     rpc__receipt_set_timed(queue, receipt, false);
     admit_later(queue); /* which also refuses what cannot wait */
     receipt->waits_since_ms = clock_ms();
     start_ticking(queue);
-    return false;
-}
-
-static void enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    if (try_to_enter(queue, receipt))
-        receipt->on_admitted(receipt);
 }
 
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes) {
@@ -161,33 +156,21 @@ void rpc__receive_part(struct rpc_call *call, size_t bytes) {
 /* ---- Streams --------------------------------------------------------------------------------- */
 
 /* A stream that sends small messages is not counted while it is silent. */
-static void hold_turn(struct rpc__turn *turn) {
-    if (turn->receipt.ticket.lane == ADMISSION_LANE_SMALL) {
-        rpc__receipt_leave(turn->queue, &turn->receipt);
-    } else {
-        rpc__receipt_set_timed(turn->queue, &turn->receipt, true);
-        start_ticking(turn->queue);
-    }
-}
-
 static void begin_turn(struct rpc__receipt *receipt) {
     struct rpc__turn *turn = CONTAINER_OF(receipt, struct rpc__turn, receipt);
-    hold_turn(turn);
+    if (receipt->ticket.lane == ADMISSION_LANE_SMALL) {
+        rpc__receipt_leave(turn->queue, receipt);
+    } else {
+        rpc__receipt_set_timed(turn->queue, receipt, true);
+        start_ticking(turn->queue);
+    }
     turn->run(turn);
 }
 
-bool rpc__turn_take_again(struct rpc__turn *turn) {
-    if (!try_to_enter(turn->queue, &turn->receipt))
-        return false;
-    hold_turn(turn);
-    return true;
-}
-
-void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
-                    admission_client client) {
+void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route, admission_client client,
+                    size_t bytes) {
     struct rpc__receipt *receipt = &turn->receipt;
-    rpc__receipt_leave(turn->queue, receipt);
-    describe(receipt, turn->queue->server, route, client, ADMISSION_SIZE_UNKNOWN);
+    describe(receipt, turn->queue->server, route, client, bytes);
     receipt->on_admitted = begin_turn;
     if (receipt->ticket.is_small_method || route->method->access == RPC__FOR_NODES)
         turn->run(turn);

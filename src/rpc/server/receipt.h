@@ -47,12 +47,10 @@ void rpc__receipt_enter(struct rpc_call *call, size_t bytes,
 void rpc__receive_part(struct rpc_call *call, size_t bytes);
 /* Starts or stops timing a receipt that holds memory for a possibly slow sender. */
 void rpc__receipt_set_timed(struct rpc__queue *queue, struct rpc__receipt *receipt, bool is_timed);
-/* Run a stream's turn once there is memory for its next message: at once, or later. */
-void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
-                    admission_client client);
-/* For a message that has arrived after its turn was over. True: it is admitted at once.
- * Otherwise the turn runs again later. */
-MUST_USE bool rpc__turn_take_again(struct rpc__turn *turn);
+/* Runs a stream's turn once its message is admitted: at once, or later. `bytes` is known only if
+ * the message has arrived after an earlier turn was over. */
+void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route, admission_client client,
+                    size_t bytes);
 /* The message is here. */
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes);
 /* Releases the receipt's memory, or cancels its wait. May be repeated. */

@@ -39,7 +39,8 @@ void rpc__stream_receive_next(struct rpc__stream *stream) {
     if (!is_due)
         return;
     stream->is_receiving = true;
-    rpc__turn_take(&stream->turn, stream->route, stream->client);
+    rpc__receipt_leave(stream->queue, &stream->turn.receipt);
+    rpc__turn_take(&stream->turn, stream->route, stream->client, ADMISSION_SIZE_UNKNOWN);
 }
 
 static void deliver(struct rpc__stream *stream) {
@@ -79,10 +80,11 @@ static void handle_message(struct rpc__stream *stream) {
     stream->is_over_limit = !has_place && !admission_reserve(memory, bytes, clock_ms());
     if (stream->is_over_limit)
         admission_count_refusal(stream->admission, ADMISSION_ARRIVED);
-    if (has_place || stream->is_over_limit || rpc__turn_take_again(&stream->turn))
-        deliver(stream);
+    stream->is_receiving = !has_place && !stream->is_over_limit;
+    if (stream->is_receiving)
+        rpc__turn_take(&stream->turn, stream->route, stream->client, bytes);
     else
-        stream->is_receiving = true;
+        deliver(stream);
 }
 
 static void handle_half_close(struct rpc__stream *stream) {
