@@ -229,6 +229,16 @@ void admission_gate_demote(struct admission_gate *gate, struct admission_ticket 
     admission_gate_leave(gate, ticket);
 }
 
+void admission_gate_step_aside(struct admission_gate *gate, struct admission_ticket *ticket) {
+    bool has_arrived = ticket->message_bytes != ADMISSION_SIZE_UNKNOWN;
+    size_t bytes = has_arrived ? ticket->memory.bytes : ADMISSION_EXPECTED_BYTES;
+    if (ticket->memory.class == ADMISSION_BULK_REQUESTS &&
+        !admission_has_room(gate->admission, ADMISSION_SLOW_REQUESTS, bytes))
+        return;
+    (has_arrived ? vacate : admission_gate_demote)(gate, ticket);
+    admission_move(&ticket->memory, ADMISSION_SLOW_REQUESTS, bytes);
+}
+
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket) {
     vacate(gate, ticket);
     admission_release(&ticket->memory);

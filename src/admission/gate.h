@@ -59,7 +59,7 @@ struct admission_gate {
     struct admission *admission;
     size_t gate_count;
     size_t request_bytes; /* charged for each request beside its message */
-    size_t held_bytes[ADMISSION_CLASSES];
+    atomic_size_t held_bytes[ADMISSION_CLASSES];
     size_t refusable_count; /* among the waiting tickets */
     bool is_bulks_turn;     /* the bulk lane goes before the new lane */
     struct admission_queue lanes[ADMISSION_LANES];
@@ -91,6 +91,9 @@ void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket 
                            size_t bytes);
 /* Like admission_gate_leave(), and the client's next message to this method counts as bulk. */
 void admission_gate_demote(struct admission_gate *gate, struct admission_ticket *ticket);
+/* Moves an admitted ticket to ADMISSION_SLOW_REQUESTS. If that class is full, the ticket keeps its
+ * place, but never in the small class. Any thread, once the message has arrived. */
+void admission_gate_step_aside(struct admission_gate *gate, struct admission_ticket *ticket);
 /* Removes a ticket from the gate and releases its memory. Valid in every state. */
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket);
 

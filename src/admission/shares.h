@@ -55,7 +55,7 @@ enum admission_rule {
     /* Requests, from before they are received until they have their responses: gate.h. */ \
     X(SMALL_REQUESTS, "small_requests", 2,  2, ADMISSION_SMALL_CEILING, IN_TURN) \
     X(BULK_REQUESTS,  "bulk_requests",  5,  5, ADMISSION_BULK_CEILING, IN_TURN) \
-    /* Requests that arrive slowly, and have left their place at the gate to others. */ \
+    /* Requests that wait for a slow client, and have left their place at the gate to others. */ \
     X(SLOW_REQUESTS,  "waiting_requests", 0, 17, SIZE_MAX,          IN_TURN) \
     /* Requests from followers that wait at the leader's gate. */ \
     X(FORWARDED,      "forwarded",      0, 10, SIZE_MAX,            IN_TURN) \

@@ -18,9 +18,6 @@
 #define WRITE_COPIES 4
 #define WRITE_RESERVED_BYTES_MAX (64 * MIB)
 
-/* How long waiting writes may keep small requests out of the gate. */
-#define BLOCKING_MS_MAX 1000
-
 #define RETRY_MS 4
 #define EXPIRE_MS 100
 #define STOP_MS 2000
@@ -33,7 +30,6 @@ struct read {
     struct replica_request *request; /* invalid once the response is sent */
     struct rpc_large_reply reply;    /* reply.call is NULL for the dashboard's inspections */
     bool is_inspection;
-    uint64_t blocks_at_ms; /* 0: it is no write */
 };
 
 struct reader {
@@ -80,6 +76,7 @@ static void dequeue(struct readers *readers, size_t queue, struct read *read) {
 static void wait_for_memory(struct readers *readers, struct read *read) {
     read->reply.memory->owner = read;
     readers->admission = read->reply.memory->admission;
+    read->reply.memory->class = rpc_large_reply_class(read->reply.needed_bytes);
     admission_wait(read->reply.memory, read->reply.needed_bytes, clock_ms());
     enqueue(readers, WAITING_READS, read);
 }
@@ -111,33 +108,22 @@ static void refuse(struct readers *readers, struct read *read, enum status statu
 struct expiry {
     struct readers *readers;
     uint64_t now_ms;
-    size_t small_bytes; /* that the writes which were kept so far hold at the gate */
+    size_t queue;
 };
 
-/* A waiting write keeps its place at the gate. New clients need half of the small class. */
-static bool blocks_small_requests(struct expiry *expiry, const struct read *read) {
-    if (read->blocks_at_ms == 0 || expiry->now_ms < read->blocks_at_ms)
-        return false;
-    size_t bytes = expiry->small_bytes + rpc_call_small_bytes(read->reply.call);
-    if (bytes >= admission_maximum(expiry->readers->admission, ADMISSION_SMALL_REQUESTS) / 2) {
-        admission_count_refusal(expiry->readers->admission, ADMISSION_SMALL_REQUESTS);
-        return true;
-    }
-    expiry->small_bytes = bytes;
-    return false;
-}
-
 static bool keep_if_wanted(void *context, struct admission_entry *entry) {
-    struct expiry *expiry = context;
+    const struct expiry *expiry = context;
     struct read *read = CONTAINER_OF(entry, struct read, entry);
-    enum status status = atomic_load(&expiry->readers->is_stopping) ? STATUS_UNAVAILABLE
-                         : !is_wanted(read, expiry->now_ms)         ? STATUS_TIMEOUT
-                         : blocks_small_requests(expiry, read)      ? STATUS_OVERLOAD
-                                                                    : STATUS_OK;
-    if (status == STATUS_OK)
+    if (atomic_load(&expiry->readers->is_stopping))
+        refuse(expiry->readers, read, STATUS_UNAVAILABLE);
+    else if (!is_wanted(read, expiry->now_ms))
+        refuse(expiry->readers, read, STATUS_TIMEOUT);
+    else if (expiry->queue == WAITING_READS &&
+             !rpc_large_reply_step_aside(&read->reply, expiry->now_ms))
+        refuse(expiry->readers, read, STATUS_OVERLOAD);
+    else
         return true;
     expiry->readers->waiting--;
-    refuse(expiry->readers, read, status);
     return false;
 }
 
@@ -191,7 +177,9 @@ static void *run_thread(void *context) {
 
 static void return_to_replica(struct readers *readers, struct read *read) {
     enum status status =
-        event_queue_post_request(readers->config.event_queue, &read->request->event);
+        kv_request_is_write(read->request->request)
+            ? rpc_large_reply_resume_write(&read->reply)
+            : event_queue_post_request(readers->config.event_queue, &read->request->event);
     if (status == STATUS_OK)
         read_free(read);
     else
@@ -256,15 +244,10 @@ static void take_granted(struct readers *readers, enum admission_class class, ui
            (memory = admission_next(readers->admission, class, now_ms)) != NULL) {
         struct read *read = memory->owner;
         dequeue(readers, WAITING_READS, read);
-        if (kv_request_is_write(read->request->request)) {
-            uint64_t wait_ms = rpc_large_reply_resume_write(&read->reply);
-            read->request->deadline_ms = now_ms + wait_ms;
-            read->request->apply_ms =
-                wait_ms - least(wait_ms, rpc_call_commit_ms_max(read->reply.call));
+        if (kv_request_is_write(read->request->request))
             return_to_replica(readers, read);
-        } else {
+        else
             enqueue(readers, GRANTED_READS, read);
-        }
     }
 }
 
@@ -296,7 +279,7 @@ void readers_run(struct readers *readers, struct replica *replica, struct state_
         readers->expire_at_ms = now_ms + EXPIRE_MS;
         for (size_t queue = 0; queue < QUEUES; queue++)
             admission_queue_filter(&readers->queues[queue], keep_if_wanted,
-                                   &(struct expiry){readers, now_ms, 0});
+                                   &(struct expiry){readers, now_ms, queue});
     }
     start_all(readers, state, now_ms);
 }
@@ -315,20 +298,29 @@ static size_t port_work_max(void *context, struct replica_request *request, bool
     return is_busy || rpc_call_is_congested(call) ? REPLY_SMALL_BYTES_MAX : INLINE_WORK;
 }
 
-static struct read *read_new(struct rpc_call *call, struct replica_request *request) {
+/* Takes over a read, or a write whose response lacks `needed_bytes`. */
+static void take(struct readers *readers, struct replica_request *request, size_t needed_bytes) {
+    struct rpc_call *call = readers->config.call_of(request);
     struct read *read = calloc(1, sizeof *read);
-    CHECK(read != NULL); /* gRPC itself ends the process when memory is gone */
+    CHECK(read != NULL || call != NULL);
+    if (read == NULL) {
+        rpc_reply(call, &(struct kv_response){.status = STATUS_NO_MEMORY, .is_not_applied = true});
+        return;
+    }
     if (call != NULL)
         rpc_large_reply_init(&read->reply, call, request->is_local);
     read->request = request;
     read->is_inspection = request->request->operation == KV_INSPECT;
     read->entry.client = read->reply.client;
-    return read;
+    read->reply.needed_bytes = needed_bytes;
+    if (call != NULL && needed_bytes > 0)
+        wait_for_memory(readers, read);
+    else
+        enqueue(readers, NEW_READS, read);
 }
 
 static void port_take(void *context, struct replica_request *request) {
-    struct readers *readers = context;
-    enqueue(readers, NEW_READS, read_new(readers->config.call_of(request), request));
+    take(context, request, 0);
 }
 
 static bool port_reserve(void *context, struct replica_request *request, size_t bytes) {
@@ -337,11 +329,7 @@ static bool port_reserve(void *context, struct replica_request *request, size_t 
     bytes = least(WRITE_COPIES * bytes, WRITE_RESERVED_BYTES_MAX);
     if (call == NULL || rpc_call_reserve_response(call, bytes))
         return true;
-    struct read *read = read_new(call, request);
-    read->reply.memory->class = rpc_large_reply_class(bytes);
-    read->reply.needed_bytes = bytes;
-    read->blocks_at_ms = clock_ms() + BLOCKING_MS_MAX;
-    wait_for_memory(readers, read);
+    take(readers, request, bytes);
     return false;
 }
 

@@ -154,36 +154,79 @@ def writes_wait_for_the_memory_of_their_responses(story):
     wait_until(lambda: admission(server, "used_bytes", "pages") == 0, 20, "free memory")
 
 
-def swap_beside_slow_readers(story, reader_count, megabytes, name):
-    """Fills a class of responses, and then begins enough puts with large responses to fill the gate."""
+def with_slow_readers(story, reader_count, megabytes, name):
+    """Starts a server, and fills its class of responses `name`."""
     server = story.server(MEMORY_MB=128).start()
     for number in range(megabytes):
         server.put(bulk.key(number), VALUE)
-    server.put("swapped", bytes(1 << 20))
-    slow, client = SlowLink(story, server, 100_000), server.client()
+    server.put("returned", bytes(300_000))
+    slow = SlowLink(story, server, 100_000)
     reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(reader_count)]
     wait_until(lambda: admission(server, "used_bytes", name) > 32 << 20, 20, "a full class")
-    swaps = [begin(client, "Put", key=b"swapped", value=bytes(50_000), prev_kv=True) for _ in range(250)]
-    return server, slow, reads, swaps
+    return server, slow, reads
+
+
+def begin_writes(server, count):
+    """Small writes with large responses. 200 of them fill the gate."""
+    client = server.client()
+    ops = [{"request_put": {"key": b"written", "value": bytes(50_000)}}, {"request_range": {"key": b"returned"}}]
+    return [begin(client, "Txn", success=ops) for _ in range(count)]
 
 
 @test
 def a_slow_list_does_not_delay_writes_that_return_a_value(story):
-    _, _, reads, swaps = swap_beside_slow_readers(story, 2, 40, "lists")
-    expect_served(swaps[:10])
+    server, _, reads = with_slow_readers(story, 2, 40, "lists")
+    expect_served(begin_writes(server, 250))
     expect(not any(call.done() for call in reads), "the writes waited for a list")
 
 
-@test
-def writes_that_wait_for_slow_readers_let_small_requests_pass(story):
-    server, slow, reads, swaps = swap_beside_slow_readers(story, 8, 7, "pages")
-    wait_until(lambda: admission(server, "used_bytes", "bulk_requests") > 6 << 20 or swaps[-1].done(),
-               20, "a full gate")
+def expect_others_to_pass(server, slow, reads, waiting):
+    wait_until(lambda: admission(server, "used_bytes", "bulk_requests") +
+               admission(server, "used_bytes", "waiting_requests") > 6 << 20 or waiting[-1].done(), 20, "a full gate")
+    waited_s = admission(server, "wait_seconds_total", "pages")
     bulk.call(server.client(), "Put", key=b"small")
-    expect(not any(call.done() for call in reads), "a small put waited for the slow readers")
+    bulk.call(server.client(), "Put", key=b"large", value=VALUE)
+    expect(admission(server, "wait_seconds_total", "pages") == waited_s, "a put waited for the slow readers")
+    slow.is_fast.set()
+    expect_served([*reads, *waiting])
+    wait_until(lambda: admission(server, "used_bytes", "waiting_requests") == 0, 20, "free memory")
+
+
+@test
+def writes_that_wait_for_slow_readers_let_other_requests_pass(story):
+    server, slow, reads = with_slow_readers(story, 8, 7, "pages")
+    expect_others_to_pass(server, slow, reads, begin_writes(server, 250))
+
+
+@test
+def reads_that_wait_for_slow_readers_let_other_requests_pass(story):
+    server, slow, reads = with_slow_readers(story, 8, 7, "pages")
+    client, compare = server.client(), {"key": b"absent", "target": "VALUE", "value": bytes(60_000)}
+    txns = [begin(client, "Txn", compare=[compare], failure=[{"request_range": {**bulk.PREFIX, "limit": 3}}])
+            for _ in range(170)]
+    expect_others_to_pass(server, slow, reads, txns)
+
+
+@test
+def writes_that_cannot_wait_in_memory_for_slow_readers_are_not_applied(story):
+    if IS_INSTRUMENTED:
+        raise NotApplicable("the server does not measure its memory under a sanitizer")
+    server, slow, reads = with_slow_readers(story, 8, 7, "pages")
+    writes = []
+
+    def is_refusing():
+        """Too few wait before the gate to be refused there."""
+        if admission(server, "used_bytes", "small_requests") < 1 << 20:
+            writes.extend(begin_writes(server, 100))
+        return any(call.done() and call.exception() for call in writes)
+
+    wait_until(is_refusing, 50, "a refusal")
+    bulk.call(server.client(), "Put", key=b"small")
     slow.is_fast.set()
     expect_served(reads)
-    expect(all(CallFailed("Put", call).is_not_applied for call in swaps if call.exception()))
+    failures = [CallFailed("Txn", call) for call in writes if call.exception()]
+    expect(all(each.code == grpc.StatusCode.RESOURCE_EXHAUSTED and each.is_not_applied for each in failures))
+    expect(bulk.call(server.client(), "Range", key=b"written").kvs[0].version == len(writes) - len(failures))
 
 
 @test

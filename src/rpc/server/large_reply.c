@@ -23,6 +23,9 @@
 /* The longest that a large read waits for its client to receive earlier responses. */
 #define YIELD_MS_MAX 1000
 
+/* After a shorter wait for memory, a request still has its place, which slows its client down. */
+#define LATE_MS 750
+
 /* Values that just fit the limit are served with their keys and encoding. */
 #define EXCESS_BYTES_MAX (2 * MIB)
 
@@ -84,12 +87,27 @@ bool rpc_large_reply_yields(const struct rpc_large_reply *reply, size_t running_
                                         now_ms);
 }
 
-uint64_t rpc_large_reply_resume_write(struct rpc_large_reply *reply) {
+bool rpc_large_reply_step_aside(struct rpc_large_reply *reply, uint64_t now_ms) {
+    struct admission *admission = reply->memory->admission;
+    struct admission_ticket *ticket = &reply->call->receipt.ticket;
+    if (ticket->place != ADMISSION_ADMITTED || now_ms < reply->memory->waits_since_ms + LATE_MS)
+        return true;
+    if (ticket->memory.class == ADMISSION_SMALL_REQUESTS && admission_is_memory_low(admission) &&
+        admission_level(admission, ADMISSION_SLOW_REQUESTS) == ADMISSION_NEARLY_FULL) {
+        admission_count_refusal(admission, ADMISSION_SLOW_REQUESTS);
+        return false;
+    }
+    admission_gate_step_aside(&reply->call->queue->receipts.gate, ticket);
+    return true;
+}
+
+enum status rpc_large_reply_resume_write(struct rpc_large_reply *reply) {
     struct rpc_call *call = reply->call;
-    call->memory.class = reply->memory->class;
-    admission_resize(&call->memory, reply->memory->bytes);
-    return least(rpc__call_wait_ms(call),
-                 reply->deadline_at_ms - least(reply->deadline_at_ms, clock_ms()));
+    const struct rpc_handlers *handlers = &call->queue->server->handlers;
+    uint64_t left_ms = reply->deadline_at_ms - least(reply->deadline_at_ms, clock_ms());
+    admission_move(&call->memory, reply->memory->class, reply->memory->bytes);
+    return handlers->on_request(handlers->context, call, &call->request,
+                                least(rpc__call_wait_ms(call), left_ms));
 }
 
 void rpc_large_reply_close(struct rpc_large_reply *reply) {
@@ -124,14 +142,6 @@ static enum status refuse_too_large(struct building *b, size_t bytes, size_t lim
     return STATUS_ABORTED;
 }
 
-static void choose_class(struct admission_reservation *memory, size_t bytes) {
-    enum admission_class class = rpc_large_reply_class(bytes);
-    if (bytes > memory->bytes && class != memory->class) {
-        admission_release(memory);
-        memory->class = class;
-    }
-}
-
 /* Slow readers can hold all pages for minutes, so other clients fall back on the class of ordinary
  * responses. They get a quarter of it, because streams slow down once a third is used. */
 static bool pass_pages(struct admission_reservation *memory, size_t bytes) {
@@ -156,13 +166,13 @@ static enum status reserve(struct building *b, size_t response_bytes) {
     if (bytes > least(limit + EXCESS_BYTES_MAX, RESPONSE_BYTES_MAX))
         return refuse_too_large(b, bytes, limit);
     bytes = least(bytes * reply->copies, bytes_max);
-    choose_class(reply->memory, bytes);
+    if (bytes > reply->memory->bytes && rpc_large_reply_class(bytes) != reply->memory->class)
+        admission_move(reply->memory, rpc_large_reply_class(bytes), 0);
     if (bytes <= REPLY_SMALL_BYTES_MAX || admission_reserve(reply->memory, bytes, clock_ms()))
         return STATUS_OK;
     if (bytes <= PASSING_BYTES_MAX * reply->copies && pass_pages(reply->memory, bytes))
         return STATUS_OK;
     reply->needed_bytes = least(bytes + bytes / MARGIN_PART, bytes_max);
-    choose_class(reply->memory, reply->needed_bytes);
     return STATUS_BUSY;
 }
 

@@ -35,10 +35,8 @@ static inline enum admission_class rpc_large_reply_class(size_t bytes) {
 /* Reserves memory for the response to a write, before it is executed. False: the write must wait
  * for it with a large reply, and then call rpc_large_reply_resume_write(). */
 MUST_USE bool rpc_call_reserve_response(struct rpc_call *call, size_t bytes);
-/* How much of ADMISSION_SMALL_REQUESTS the call holds at the gate until it has its response. */
-size_t rpc_call_small_bytes(const struct rpc_call *call);
-/* Passes the granted memory to the call. Returns how long the server may now work on it. */
-uint64_t rpc_large_reply_resume_write(struct rpc_large_reply *reply);
+/* Passes the granted memory to the call, and the call to on_request(), whose status it returns. */
+MUST_USE enum status rpc_large_reply_resume_write(struct rpc_large_reply *reply);
 
 /* `is_local` as in struct kv_response. Until the reply has run, rpc_reply() may still be used. */
 void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, bool is_local);
@@ -46,6 +44,10 @@ void rpc_large_reply_close(struct rpc_large_reply *reply);
 
 /* False: its deadline has passed, or its client has cancelled it. */
 bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now_ms);
+
+/* A request that has long waited for memory leaves its place at the gate to others. False: there
+ * is no memory for it outside the gate either, so refuse it. */
+MUST_USE bool rpc_large_reply_step_aside(struct rpc_large_reply *reply, uint64_t now_ms);
 
 /* True: do not run the reply yet. gRPC sends a connection's responses largely in order, so a watch
  * event would wait behind every response already built. */

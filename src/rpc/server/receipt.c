@@ -191,19 +191,9 @@ static bool has_stalled(struct rpc__receipt *receipt) {
     return waited_ms >= ADMISSION_STALL_MS && admission_has_stalled(memory, clock_ms());
 }
 
-/* Without memory outside the gate, a late message keeps its place, but never in the small class. */
-static void step_aside(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    struct admission_ticket *ticket = &receipt->ticket;
-    if (ticket->memory.class == ADMISSION_BULK_REQUESTS &&
-        !admission_has_room(admission_of(queue), ADMISSION_SLOW_REQUESTS, ADMISSION_EXPECTED_BYTES))
-        return;
-    admission_gate_demote(&queue->receipts.gate, ticket);
-    admission_move(&ticket->memory, ADMISSION_SLOW_REQUESTS, ADMISSION_EXPECTED_BYTES);
-}
-
 static void age(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     struct admission *admission = admission_of(queue);
-    const struct admission_ticket *ticket = &receipt->ticket;
+    struct admission_ticket *ticket = &receipt->ticket;
     if (++receipt->ticks < (ticket->lane == ADMISSION_LANE_BULK ? LATE_BULK_TICKS : LATE_TICKS))
         return;
     if (ticket->message_bytes != ADMISSION_SIZE_UNKNOWN) { /* the stream's owner still has it */
@@ -218,7 +208,7 @@ static void age(struct rpc__queue *queue, struct rpc__receipt *receipt) {
         else
             refuse(queue, receipt, STALLED);
     } else if (ticket->place == ADMISSION_ADMITTED) {
-        step_aside(queue, receipt);
+        admission_gate_step_aside(&queue->receipts.gate, ticket);
     } else if (ticket->is_refusable && admission_is_memory_low(admission) &&
                !admission_has_room(admission, ADMISSION_SLOW_REQUESTS, 0)) {
         refuse(queue, receipt, CANNOT_WAIT);

@@ -45,11 +45,6 @@ bool rpc_call_reserve_response(struct rpc_call *call, size_t bytes) {
     return admission_reserve(&call->memory, bytes, clock_ms());
 }
 
-size_t rpc_call_small_bytes(const struct rpc_call *call) {
-    const struct admission_ticket *ticket = &call->receipt.ticket;
-    return ticket->memory.class == ADMISSION_SMALL_REQUESTS ? ticket->memory.bytes : 0;
-}
-
 /* The write has taken effect and its results are only borrowed, so its response cannot wait. It
  * exceeds its reservation if other writes have enlarged its keys meanwhile, and may then fill the
  * pool. Account 0 holds the copies of such responses that wait on links to other nodes. */
