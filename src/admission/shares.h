@@ -59,7 +59,7 @@ enum admission_rule {
     X(SLOW_REQUESTS,  "waiting_requests", 0, 17, SIZE_MAX,          IN_TURN) \
     /* Requests from followers that wait at the leader's gate. */ \
     X(FORWARDED,      "forwarded",      0, 10, SIZE_MAX,            IN_TURN) \
-    /* Bulk messages that wait at a gate after their stream was idle, or wait for its client. */ \
+    /* Messages that wait at a gate after their stream was idle, or wait for its client. */ \
     X(ARRIVED,        "stream_messages", 0, 16, SIZE_MAX,           IN_TURN) \
     /* Small HTTP bodies and the first pieces of large ones, and large ones as a whole. */ \
     X(HTTP_BODIES,    "http_bodies",    1,  8, SIZE_MAX,            UNTIL_FULL) \

@@ -135,8 +135,6 @@ static void begin_requests(struct pipeline *pipeline) {
         grpc_slice_unref(pipeline->message);
         pipeline->parts = NULL;
     }
-    rpc__stream_hold_message(pipeline->stream,
-                             pipeline->parts != NULL ? GRPC_SLICE_LENGTH(pipeline->message) : 0);
 }
 
 static void go_on(struct rpc__job *job) {

@@ -197,11 +197,13 @@ static void age(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     if (++receipt->ticks < (ticket->lane == ADMISSION_LANE_BULK ? LATE_BULK_TICKS : LATE_TICKS))
         return;
     if (ticket->message_bytes != ADMISSION_SIZE_UNKNOWN) { /* the stream's owner still has it */
-        if (ticket->memory.class == ADMISSION_SMALL_REQUESTS ||
-            admission_has_room(admission, ADMISSION_ARRIVED, 0))
-            rpc__receipt_leave(queue, receipt);
-        else
+        bool is_full = !admission_has_room(admission, ADMISSION_ARRIVED, ticket->message_bytes);
+        if (is_full)
             admission_relieve(admission, ADMISSION_ARRIVED, ticket->message_bytes, clock_ms());
+        if (is_full && ticket->memory.class == ADMISSION_BULK_REQUESTS)
+            return;
+        rpc__receipt_leave(queue, receipt);
+        admission_move(&ticket->memory, ADMISSION_ARRIVED, ticket->message_bytes);
     } else if (has_stalled(receipt)) {
         if (receipt->is_of_stream)
             rpc__receipt_leave(queue, receipt);

@@ -135,7 +135,6 @@ static void come_down(struct rpc__stream *stream) {
     if (stream->row != NULL)
         rpc__clients_close_stream(server->load.clients, stream->row, stream->watch_count);
     admission_release(&stream->own_memory);
-    admission_release(&stream->body_memory);
     stream->origin.grpc = NULL;
     LIST_REMOVE(stream, place);
     stream->kind->on_over(stream);
@@ -314,7 +313,6 @@ static bool admit(struct rpc__stream *stream, struct rpc_call *call) {
         return false;
     }
     admission_reservation_init(&stream->own_memory, admission, ADMISSION_STREAMS, call->client);
-    admission_reservation_init(&stream->body_memory, admission, ADMISSION_ARRIVED, call->client);
     admission_reservation_init(&stream->out_memory, admission, ADMISSION_RESPONSES, call->client);
     admission_reservation_init(&stream->events_memory, admission, ADMISSION_EVENTS, call->client);
     /* The fixed cost includes the usual metadata. */

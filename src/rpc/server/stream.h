@@ -99,7 +99,7 @@ void rpc__stream_ref(struct rpc__stream *stream);
 void rpc__stream_unref(struct rpc__stream *stream);
 
 /* Ask for the next message. on_message() or on_half_close() follows, or the end. Asking again
- * before that changes nothing. */
+ * before that changes nothing. The last message is charged to the stream until this call. */
 void rpc__stream_receive(struct rpc__stream *stream);
 
 /* Whether the last message came unannounced, and there was no memory for it to wait at the gate.
@@ -108,10 +108,6 @@ bool rpc__stream_is_over_limit(const struct rpc__stream *stream);
 
 /* False: the server is busy, so the next call must wait for one of the stream's `unanswered`. */
 bool rpc__stream_may_call(const struct rpc__stream *stream, size_t unanswered);
-
-/* The owner keeps `bytes` of the last message until the client reads; 0: no longer. The stream can
- * be evicted for them. On its thread, before on_over(), and while no message is asked for. */
-void rpc__stream_hold_message(struct rpc__stream *stream, size_t bytes);
 
 /* Queue a message of any size, given as pieces that are sent one after the other. Takes references
  * of its own to them, so that many streams can share one piece. Messages leave in the order in

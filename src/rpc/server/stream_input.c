@@ -22,25 +22,18 @@ bool rpc__stream_may_call(const struct rpc__stream *stream, size_t unanswered) {
            unanswered * stream->server->streams <= REQUESTS_MAX / 8;
 }
 
-void rpc__stream_hold_message(struct rpc__stream *stream, size_t bytes) {
-    if (bytes == 0)
-        admission_release(&stream->body_memory);
-    else if (!admission_reserve(&stream->body_memory, bytes, clock_ms()))
-        admission_resize(&stream->body_memory, bytes); /* stalled streams are evicted for it */
-}
-
 void rpc__stream_receive_next(struct rpc__stream *stream) {
     if (stream->is_receiving || stream->has_heard_all)
         return;
     pthread_mutex_lock(&stream->lock);
-    bool is_due = stream->wants_message && !stream->is_ending && rpc__stream_has_room(stream);
-    stream->wants_message = stream->wants_message && !is_due;
+    bool is_wanted = stream->wants_message;
+    stream->is_receiving = is_wanted && !stream->is_ending && rpc__stream_has_room(stream);
+    stream->wants_message = is_wanted && !stream->is_receiving;
     pthread_mutex_unlock(&stream->lock);
-    if (!is_due)
-        return;
-    stream->is_receiving = true;
-    rpc__receipt_leave(stream->queue, &stream->turn.receipt);
-    rpc__turn_take(&stream->turn, stream->route, stream->client, ADMISSION_SIZE_UNKNOWN);
+    if (is_wanted) /* the owner is done with the last message */
+        rpc__receipt_leave(stream->queue, &stream->turn.receipt);
+    if (stream->is_receiving)
+        rpc__turn_take(&stream->turn, stream->route, stream->client, ADMISSION_SIZE_UNKNOWN);
 }
 
 static void deliver(struct rpc__stream *stream) {
@@ -77,9 +70,11 @@ static void handle_message(struct rpc__stream *stream) {
                      stream->route->method->access == RPC__FOR_NODES;
     if (memory->bytes == 0)
         memory->class = ADMISSION_ARRIVED;
-    stream->is_over_limit = !has_place && !admission_reserve(memory, bytes, clock_ms());
+    stream->is_over_limit = !admission_reserve(memory, bytes, clock_ms()) && !has_place;
     if (stream->is_over_limit)
         admission_count_refusal(stream->admission, ADMISSION_ARRIVED);
+    if (memory->bytes == 0) /* it takes its memory all the same */
+        admission_resize(memory, bytes);
     stream->is_receiving = !has_place && !stream->is_over_limit;
     if (stream->is_receiving)
         rpc__turn_take(&stream->turn, stream->route, stream->client, bytes);

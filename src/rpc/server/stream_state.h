@@ -32,7 +32,6 @@ struct rpc__stream {
     int cancelled;          /* written by gRPC */
     size_t sending_bytes;
     size_t sending_shared_bytes;
-    struct admission_reservation body_memory; /* while the owner holds the last message */
     bool is_sending;
     bool is_receiving;  /* also set while waiting for admission */
     bool is_over_limit; /* no memory could be reserved for the last message */
