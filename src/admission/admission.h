@@ -86,8 +86,6 @@ void admission_release(struct admission_reservation *r);
  * it again changes nothing. A reservation of 0 bytes stands for memory that clients share. */
 void admission_await_client(struct admission_reservation *r, uint64_t since_ms);
 void admission_stop_awaiting(struct admission_reservation *r);
-/* The client has received a large response: see admission_is_receiving_pages(). */
-void admission_note_progress(struct admission_reservation *r, uint64_t at_ms);
 
 /* Whether `r` awaits a client that has stalled. */
 bool admission_has_stalled(struct admission_reservation *r, uint64_t now_ms);
@@ -121,10 +119,6 @@ bool admission_has_room(const struct admission *admission, enum admission_class 
 /* The class's maximum, and the part of it that the long-lived classes leave at present. */
 size_t admission_maximum(const struct admission *admission, enum admission_class class);
 size_t admission_limit(const struct admission *admission, enum admission_class class);
-
-/* Whether a client is receiving several MiB of pages right now. */
-bool admission_is_receiving_pages(const struct admission *admission, admission_client client,
-                                  size_t running_count, uint64_t now_ms);
 
 /* ---- Metrics --------------------------------------------------------------------------------- */
 

@@ -10,13 +10,6 @@
 /* The rate that is assumed where no bytes are counted: on Unix sockets, and under gVisor. */
 #define UNMETERED_BYTES_PER_MS KIB
 
-/* A client is receiving pages if it has over RECEIVING_BYTES pending and made recent progress. */
-#define RECEIVING_BYTES (6 * MIB)
-#define RECEIVING_MS 100
-
-/* What a running read counts for, because it reserves memory only once it knows its size. */
-#define RUNNING_BYTES (4 * MIB)
-
 static bool is_request(enum admission_class class) {
     return class >= ADMISSION_SMALL_REQUESTS && class <= ADMISSION_HTTP_UPLOADS;
 }
@@ -61,17 +54,6 @@ void admission_await_client(struct admission_reservation *r, uint64_t since_ms) 
 
 void admission_stop_awaiting(struct admission_reservation *r) {
     r->awaits_since_ms = r->backlog_bytes = 0;
-}
-
-void admission_note_progress(struct admission_reservation *r, uint64_t at_ms) {
-    r->admission->accounts[admission_account(r->entry.client)].progress_at_ms = at_ms;
-}
-
-bool admission_is_receiving_pages(const struct admission *admission, admission_client client,
-                                  size_t running_count, uint64_t now_ms) {
-    return now_ms < admission->accounts[admission_account(client)].progress_at_ms + RECEIVING_MS &&
-           admission_used_by(admission, ADMISSION_PAGES, client) + running_count * RUNNING_BYTES >
-               RECEIVING_BYTES;
 }
 
 /* ---- Shortages ------------------------------------------------------------------------------- */

@@ -24,7 +24,6 @@ struct admission__class {
 
 struct admission__account {
     atomic_size_t bytes[ADMISSION_CLASSES];
-    _Atomic uint64_t progress_at_ms;
     atomic_size_t refusable_count; /* its tickets that wait at a gate and may be refused */
 };
 

@@ -20,8 +20,11 @@
 /* The longest that a large read waits and runs, whatever its deadline says. */
 #define WAIT_MS_MAX 300000
 
-/* The longest that a large read waits for its client to receive earlier responses. */
+/* A large read waits up to YIELD_MS_MAX while its client has over YIELD_BYTES of unsent pages. A
+ * running read counts as RUNNING_BYTES, because it reserves memory only once it knows its size. */
 #define YIELD_MS_MAX 1000
+#define YIELD_BYTES (6 * MIB)
+#define RUNNING_BYTES (4 * MIB)
 
 /* After a shorter wait for memory, a request still has its place, which slows its client down. */
 #define LATE_MS 750
@@ -82,9 +85,10 @@ bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now
 
 bool rpc_large_reply_yields(const struct rpc_large_reply *reply, size_t running_count,
                             uint64_t now_ms) {
-    return now_ms < reply->yields_until_ms &&
-           admission_is_receiving_pages(reply->memory->admission, reply->client, running_count,
-                                        now_ms);
+    if (now_ms >= reply->yields_until_ms)
+        return false;
+    size_t bytes = admission_used_by(reply->memory->admission, ADMISSION_PAGES, reply->client);
+    return bytes > 0 && bytes + running_count * RUNNING_BYTES > YIELD_BYTES;
 }
 
 bool rpc_large_reply_step_aside(struct rpc_large_reply *reply, uint64_t now_ms) {

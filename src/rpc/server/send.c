@@ -60,8 +60,7 @@ void rpc__ending_close(struct rpc__ending *ending) {
 
 static void on_away(struct rpc__event *event, bool is_ok) {
     struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, event);
-    if (is_ok && !call->cancelled && call->charge != NULL)
-        admission_note_progress(&call->own_memory, clock_ms());
+    (void)is_ok; /* the client may be gone */
     LIST_REMOVE(call, place);
     rpc__call_finish(call);
 }

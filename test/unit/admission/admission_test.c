@@ -229,21 +229,6 @@ static void a_client_that_has_its_share_evicts_only_itself(void **state) {
     assert_true(admission_take_eviction(own, stalled_ms));
 }
 
-static void a_client_is_receiving_only_while_it_takes_a_backlog(void **state) {
-    (void)state;
-    struct admission_reservation *page = given_unread(ADMISSION_PAGES, ANN, 12 * MIB);
-    given_unread(ADMISSION_LISTS, ANN, 40 * MIB);
-    assert_false(admission_is_receiving_pages(admission, ANN, 0, NOW_MS));
-    admission_shrink_by(page, 2 * MIB);
-    admission_note_progress(page, NOW_MS);
-    assert_true(admission_is_receiving_pages(admission, ANN, 0, NOW_MS));
-    assert_false(admission_is_receiving_pages(admission, BOB, 0, NOW_MS));
-    assert_false(admission_is_receiving_pages(admission, ANN, 0, NOW_MS + 100));
-    admission_shrink_by(page, 4 * MIB);
-    assert_false(admission_is_receiving_pages(admission, ANN, 0, NOW_MS));
-    assert_true(admission_is_receiving_pages(admission, ANN, 1, NOW_MS));
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make, drop)
 
 static void idle_connections_leave_room_for_streams(void **state) {
@@ -280,7 +265,6 @@ int main(void) {
         TEST(requests_before_the_gate_do_not_block_the_first_list),
         TEST(a_page_may_wait_behind_a_list_that_its_client_receives),
         TEST(a_client_that_has_its_share_evicts_only_itself),
-        TEST(a_client_is_receiving_only_while_it_takes_a_backlog),
         TEST(inherited_leases_leave_room_for_their_clients),
         TEST(idle_connections_leave_room_for_streams),
     };
