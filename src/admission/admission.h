@@ -64,6 +64,11 @@ void admission_reservation_init(struct admission_reservation *r, struct admissio
  * if that cannot starve them. False: `r` is unchanged, and stalled holders may be evicted. */
 MUST_USE bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t now_ms);
 
+/* Slow readers can fill a class for minutes. A response of about one value then passes them in
+ * ADMISSION_RESPONSES, unless its client is among them. False: `r` is empty. */
+#define ADMISSION_PASSING_BYTES_MAX (2 * MIB)
+MUST_USE bool admission_pass(struct admission_reservation *r, size_t bytes);
+
 /* Releases the memory of `r` and queues `r` for `bytes`. Clients are served round-robin. */
 void admission_wait(struct admission_reservation *r, size_t bytes, uint64_t now_ms);
 /* Grants the reservation whose turn it is, and returns it. NULL: none waits or fits. Other threads

@@ -103,6 +103,18 @@ bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t n
     return false;
 }
 
+/* Such responses get a quarter of the class, because streams slow down once a third is used. */
+bool admission_pass(struct admission_reservation *r, size_t bytes) {
+    const struct admission__class *responses = &r->admission->classes[ADMISSION_RESPONSES];
+    admission_release(r);
+    if (admission_used_by(r->admission, r->class, r->entry.client) > 0 ||
+        !admission_has_room(r->admission, ADMISSION_RESPONSES, bytes) ||
+        responses->used_bytes + bytes > responses->maximum_bytes / 4)
+        return false;
+    admission_move(r, ADMISSION_RESPONSES, bytes);
+    return true;
+}
+
 /* ---- Waiting --------------------------------------------------------------------------------- */
 
 void admission_wait(struct admission_reservation *r, size_t bytes, uint64_t now_ms) {

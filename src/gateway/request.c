@@ -104,7 +104,9 @@ bool gateway__reserve(struct gateway__request *request, struct admission_reserva
                       enum admission_class class, size_t bytes) {
     if (memory->bytes == 0 && memory->wanted_bytes == 0) {
         memory->class = class;
-        if (!admission_reserve(memory, bytes, request->gateway->now_ms))
+        bool may_pass = class == ADMISSION_HTTP_PAGES && bytes <= ADMISSION_PASSING_BYTES_MAX;
+        if (!admission_reserve(memory, bytes, request->gateway->now_ms) &&
+            !(may_pass && admission_pass(memory, bytes)))
             admission_wait(memory, bytes, request->gateway->now_ms);
     }
     return memory->wanted_bytes == 0;

@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
 """A client that makes progress waits, and never fails. `make noisy` has larger bursts under real memory limits."""
+import base64
 import collections
 import contextlib
+import http.client
+import json
 import socket
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 from support import bulk, expect, main, test
@@ -54,10 +58,14 @@ class SlowLink:
             threading.Thread(target=self._carry, args=(far, near), daemon=True).start()
             self._carry(near, far)
 
-    def client(self):
+    def address(self):
+        """It accepts one connection."""
         listener = socket.create_server(("127.0.0.1", 0))
         threading.Thread(target=self._serve, args=(listener,), daemon=True).start()
-        client = Client(f"127.0.0.1:{listener.getsockname()[1]}")
+        return f"127.0.0.1:{listener.getsockname()[1]}"
+
+    def client(self):
+        client = Client(self.address())
         self.story.at_end(client.close)
         return client
 
@@ -136,6 +144,30 @@ def a_get_passes_slow_readers_of_pages(story):
     slow.is_fast.set()
     expect_served(reads)
     wait_until(lambda: admission(server, "used_bytes", "responses") == 0, 20, "free memory")
+
+
+def json_range(address, **keys):
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=patient(20))) as connection:
+        body = {name: base64.b64encode(key).decode() for name, key in keys.items()}
+        connection.request("POST", "/v3/kv/range", json.dumps(body))
+        return json.load(connection.getresponse())["kvs"]
+
+
+@test
+def a_json_get_passes_slow_json_readers(story):
+    server = story.server(MEMORY_MB=256).start()
+    for number in range(4):
+        server.put(bulk.key(number), VALUE)
+    server.put("medium", bytes(300_000))
+    slow, pool = SlowLink(story, server, 50_000), ThreadPoolExecutor(7)
+    reads = [pool.submit(json_range, slow.address(), **bulk.PREFIX) for _ in range(7)]
+    wait_until(lambda: admission(server, "used_bytes", "http_pages") > 24 << 20 and
+               admission(server, "used_bytes", "lists") > 0, 20, "a full class, and responses that wait for it")
+    for _ in range(5):
+        expect(len(json_range(server.address, key=b"medium")) == 1)
+    expect(admission(server, "wait_seconds_total", "http_pages") == 0, "a get waited for the slow readers")
+    slow.is_fast.set()
+    expect(all(len(read.result()) == 4 for read in reads))
 
 
 @test

@@ -35,9 +35,6 @@
 /* A response that waits asks for this part more, as the data may grow meanwhile. */
 #define MARGIN_PART 32
 
-/* A response of about one value may pass the pages that wait. */
-#define PASSING_BYTES_MAX (2 * MIB)
-
 /* One run. The output's statuses: STATUS_BUSY, it has to wait; STATUS_ABORTED, `error` is set. */
 struct building {
     struct rpc_large_reply *reply;
@@ -146,21 +143,6 @@ static enum status refuse_too_large(struct building *b, size_t bytes, size_t lim
     return STATUS_ABORTED;
 }
 
-/* Slow readers can hold all pages for minutes, so other clients fall back on the class of ordinary
- * responses. They get a quarter of it, because streams slow down once a third is used. */
-static bool pass_pages(struct admission_reservation *memory, size_t bytes) {
-    const struct admission *admission = memory->admission;
-    admission_release(memory);
-    if (admission_used_by(admission, ADMISSION_PAGES, memory->entry.client) > 0 ||
-        !admission_has_room(admission, ADMISSION_RESPONSES, bytes) ||
-        admission_used(admission, ADMISSION_RESPONSES) + bytes >
-            admission_maximum(admission, ADMISSION_RESPONSES) / 4)
-        return false;
-    memory->class = ADMISSION_RESPONSES;
-    admission_resize(memory, bytes);
-    return true;
-}
-
 static enum status reserve(struct building *b, size_t response_bytes) {
     struct rpc_large_reply *reply = b->reply;
     size_t list_max = admission_limit(reply->memory->admission, ADMISSION_LISTS);
@@ -174,7 +156,8 @@ static enum status reserve(struct building *b, size_t response_bytes) {
         admission_move(reply->memory, rpc_large_reply_class(bytes), 0);
     if (bytes <= REPLY_SMALL_BYTES_MAX || admission_reserve(reply->memory, bytes, clock_ms()))
         return STATUS_OK;
-    if (bytes <= PASSING_BYTES_MAX * reply->copies && pass_pages(reply->memory, bytes))
+    if (bytes <= ADMISSION_PASSING_BYTES_MAX * reply->copies &&
+        admission_pass(reply->memory, bytes))
         return STATUS_OK;
     reply->needed_bytes = least(bytes + bytes / MARGIN_PART, bytes_max);
     return STATUS_BUSY;
