@@ -156,6 +156,7 @@ def the_sweep_reports_uncharged_memory_and_the_ledger_gets_everything_back(story
     allow_files(4096)
     for method in read_methods(story.server().start().client()).values():
         if not any(choose(method)):
+            expect(ONLY, "no load for", method.path)
             continue
         node, _ = filled_node(story)
         for name, transport, load in choose(method):
