@@ -88,7 +88,7 @@ def _pipeline(address, method, request):
     def call():
         response = kv.PipelineResponse.FromString(exchange()).responses[0]
         if response.code != 0:
-            raise RefusedError(response.code)
+            raise RefusedError(f"{response.detail}{', not applied' if response.not_applied else ''}")
     return call
 
 
