@@ -19,7 +19,8 @@ bool rpc__decode_request(enum kv_operation operation, struct bytes body,
  * request is. */
 struct bytes rpc__bytes_in_body(struct bytes body, const char *data, size_t len);
 
-/* A reference to the part of `slice` that was parsed out of its bytes; the caller's. */
+/* The part of `slice` that was parsed out of its bytes; the caller's. A small part is a copy, so
+ * that a request which waits does not keep its whole batch in memory. */
 grpc_slice rpc__slice_part(const grpc_slice *slice, struct bytes part);
 
 /* A response's message, for gRPC to send; the caller's. Copies what it needs of `response`. */

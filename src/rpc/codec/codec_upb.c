@@ -74,8 +74,8 @@ struct bytes rpc__bytes_in_body(struct bytes body, const char *data, size_t len)
 grpc_slice rpc__slice_part(const grpc_slice *slice, struct bytes part) {
     const struct bytes whole = rpc__slice_bytes(slice);
     const struct bytes at = rpc__bytes_in_body(whole, (const char *)part.data, part.len);
-    if (at.len == 0)
-        return grpc_empty_slice();
+    if (at.len <= whole.len / 2)
+        return grpc_slice_from_copied_buffer((const char *)at.data, at.len);
     size_t begin = (size_t)(at.data - whole.data);
     return grpc_slice_sub(*slice, begin, begin + at.len);
 }
