@@ -229,9 +229,10 @@ void admission_gate_demote(struct admission_gate *gate, struct admission_ticket 
     admission_gate_leave(gate, ticket);
 }
 
+/* A request that has arrived is kept both as its message and decoded. */
 void admission_gate_step_aside(struct admission_gate *gate, struct admission_ticket *ticket) {
     bool has_arrived = ticket->message_bytes != ADMISSION_SIZE_UNKNOWN;
-    size_t bytes = has_arrived ? ticket->memory.bytes : ADMISSION_EXPECTED_BYTES;
+    size_t bytes = has_arrived ? 2 * ticket->memory.bytes : ADMISSION_EXPECTED_BYTES;
     if (ticket->memory.class == ADMISSION_BULK_REQUESTS &&
         !admission_has_room(gate->admission, ADMISSION_SLOW_REQUESTS, bytes))
         return;

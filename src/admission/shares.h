@@ -71,6 +71,8 @@ enum admission_rule {
     /* Responses that reader threads build: up to ADMISSION_PAGE_BYTES_MAX, and larger ones. */ \
     X(PAGES,          "pages",          4, 30, 2 * REPLY_BYTES_MAX, HALF_EACH) \
     X(LISTS,          "lists",          0, 48, SIZE_MAX,            HALF_EACH) \
+    /* The pages of writes. Behind slow reads, writes would pile up with their values. */ \
+    X(WRITE_PAGES,    "write_responses", 0, 30, 2 * REPLY_BYTES_MAX, HALF_EACH) \
     /* The gateway's copies of responses and their JSON, divided in the same way. */ \
     X(HTTP_PAGES,     "http_pages",     1, 12, SIZE_MAX,            HALF_EACH) \
     X(HTTP_LISTS,     "http_lists",     0, 12, SIZE_MAX,            HALF_EACH)

@@ -76,7 +76,7 @@ static void dequeue(struct readers *readers, size_t queue, struct read *read) {
 static void wait_for_memory(struct readers *readers, struct read *read) {
     read->reply.memory->owner = read;
     readers->admission = read->reply.memory->admission;
-    read->reply.memory->class = rpc_large_reply_class(read->reply.needed_bytes);
+    read->reply.memory->class = rpc_large_reply_class(read->reply.call, read->reply.needed_bytes);
     admission_wait(read->reply.memory, read->reply.needed_bytes, clock_ms());
     enqueue(readers, WAITING_READS, read);
 }
@@ -255,6 +255,7 @@ static void start_all(struct readers *readers, struct state_ref *state, uint64_t
     size_t misses = 0;
     take_granted(readers, ADMISSION_LISTS, now_ms);
     take_granted(readers, ADMISSION_PAGES, now_ms);
+    take_granted(readers, ADMISSION_WRITE_PAGES, now_ms);
     while (misses < WAITING_READS && can_start(readers)) {
         size_t queue = readers->next_queue++ % WAITING_READS;
         struct read *read = choose(readers, queue, now_ms);

@@ -13,8 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 from support import bulk, expect, main, test
 from support.client import CallFailed, Client
-from support.neighborhood import Neighborhood
-from support.pipeline import Pipeline, put
+from support.neighborhood import Neighborhood, anonymous_mb
+from support.pipeline import Pipeline, get, put, request
 from support.proto import etcd_kv
 from support.story import IS_INSTRUMENTED, NotApplicable, patient, wait_until
 
@@ -183,7 +183,7 @@ def writes_wait_for_the_memory_of_their_responses(story):
     slow.is_fast.set()
     expect_served(calls)
     expect(all(VALUE in call.result() for call in calls))
-    wait_until(lambda: admission(server, "used_bytes", "pages") == 0, 20, "free memory")
+    wait_until(lambda: admission(server, "used_bytes", "write_responses") == 0, 20, "free memory")
 
 
 def with_slow_readers(story, reader_count, megabytes, name):
@@ -191,34 +191,34 @@ def with_slow_readers(story, reader_count, megabytes, name):
     server = story.server(MEMORY_MB=128).start()
     for number in range(megabytes):
         server.put(bulk.key(number), VALUE)
-    server.put("returned", bytes(300_000))
     slow = SlowLink(story, server, 100_000)
     reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(reader_count)]
     wait_until(lambda: admission(server, "used_bytes", name) > 32 << 20, 20, "a full class")
     return server, slow, reads
 
 
-def begin_writes(server, count):
-    """Small writes with large responses. 200 of them fill the gate."""
-    client = server.client()
-    ops = [{"request_put": {"key": b"written", "value": bytes(50_000)}}, {"request_range": {"key": b"returned"}}]
-    return [begin(client, "Txn", success=ops) for _ in range(count)]
+def begin_writes(server, count, response_mb):
+    """200 of these small writes fill the gate. Each reserves memory for a branch that it does not take."""
+    client, write = server.client(), {"request_put": {"key": b"written", "value": bytes(50_000)}}
+    return [begin(client, "Txn", success=[write], failure=[{"request_range": {**bulk.PREFIX, "limit": response_mb}}])
+            for _ in range(count)]
 
 
 @test
-def a_slow_list_does_not_delay_writes_that_return_a_value(story):
-    server, _, reads = with_slow_readers(story, 2, 40, "lists")
-    expect_served(begin_writes(server, 250))
-    expect(not any(call.done() for call in reads), "the writes waited for a list")
+def slow_readers_do_not_delay_writes_that_return_a_value(story):
+    for reader_count, megabytes, name in ((2, 40, "lists"), (8, 7, "pages")):
+        server, _, _ = with_slow_readers(story, reader_count, megabytes, name)
+        expect_served(begin_writes(server, 250, 1))
+        expect(admission(server, "wait_seconds_total", name) == 0, "the writes waited for", name)
 
 
-def expect_others_to_pass(server, slow, reads, waiting):
+def expect_others_to_pass(server, slow, reads, waiting, name):
     wait_until(lambda: admission(server, "used_bytes", "bulk_requests") +
                admission(server, "used_bytes", "waiting_requests") > 6 << 20 or waiting[-1].done(), 20, "a full gate")
-    waited_s = admission(server, "wait_seconds_total", "pages")
+    waited_s = admission(server, "wait_seconds_total", name)
     bulk.call(server.client(), "Put", key=b"small")
     bulk.call(server.client(), "Put", key=b"large", value=VALUE)
-    expect(admission(server, "wait_seconds_total", "pages") == waited_s, "a put waited for the slow readers")
+    expect(admission(server, "wait_seconds_total", name) == waited_s, "a put waited for the slow readers")
     slow.is_fast.set()
     expect_served([*reads, *waiting])
     wait_until(lambda: admission(server, "used_bytes", "waiting_requests") == 0, 20, "free memory")
@@ -226,8 +226,8 @@ def expect_others_to_pass(server, slow, reads, waiting):
 
 @test
 def writes_that_wait_for_slow_readers_let_other_requests_pass(story):
-    server, slow, reads = with_slow_readers(story, 8, 7, "pages")
-    expect_others_to_pass(server, slow, reads, begin_writes(server, 250))
+    server, slow, reads = with_slow_readers(story, 1, 44, "lists")
+    expect_others_to_pass(server, slow, reads, begin_writes(server, 190, 6), "lists")
 
 
 @test
@@ -236,20 +236,20 @@ def reads_that_wait_for_slow_readers_let_other_requests_pass(story):
     client, compare = server.client(), {"key": b"absent", "target": "VALUE", "value": bytes(60_000)}
     txns = [begin(client, "Txn", compare=[compare], failure=[{"request_range": {**bulk.PREFIX, "limit": 3}}])
             for _ in range(170)]
-    expect_others_to_pass(server, slow, reads, txns)
+    expect_others_to_pass(server, slow, reads, txns, "pages")
 
 
 @test
 def writes_that_cannot_wait_in_memory_for_slow_readers_are_not_applied(story):
     if IS_INSTRUMENTED:
         raise NotApplicable("the server does not measure its memory under a sanitizer")
-    server, slow, reads = with_slow_readers(story, 8, 7, "pages")
+    server, slow, reads = with_slow_readers(story, 1, 44, "lists")
     writes = []
 
     def is_refusing():
         """Too few wait before the gate to be refused there."""
         if admission(server, "used_bytes", "small_requests") < 1 << 20:
-            writes.extend(begin_writes(server, 100))
+            writes.extend(begin_writes(server, 100, 6))
         return any(call.done() and call.exception() for call in writes)
 
     wait_until(is_refusing, 50, "a refusal")
@@ -259,6 +259,39 @@ def writes_that_cannot_wait_in_memory_for_slow_readers_are_not_applied(story):
     failures = [CallFailed("Txn", call) for call in writes if call.exception()]
     expect(all(each.code == grpc.StatusCode.RESOURCE_EXHAUSTED and each.is_not_applied for each in failures))
     expect(bulk.call(server.client(), "Range", key=b"written").kvs[0].version == len(writes) - len(failures))
+
+
+@test
+def a_waiting_request_does_not_keep_the_rest_of_its_pipeline_message(story):
+    server, slow, _ = with_slow_readers(story, 1, 44, "lists")
+    pipeline, count = Pipeline(server.client()), 120
+    waiting = etcd_kv.TxnRequest(success=[{"request_put": {"key": b"written", "value": bytes(100)}}],
+                                 failure=[{"request_range": bulk.PREFIX}])
+    for number in range(count):
+        pipeline.send(put(number, "large", VALUE), request(count + number, "/etcdserverpb.KV/Txn", waiting))
+        expect(pipeline.take(1)[number].code == 0)
+    expect(IS_INSTRUMENTED or anonymous_mb(server) < 128, anonymous_mb(server), "MB")
+    slow.is_fast.set()
+    expect(all(response.code == 0 for response in pipeline.take(count).values()))
+
+
+@test
+def an_unread_pipeline_does_not_delay_the_reads_of_its_connection(story):
+    server = story.server(MEMORY_MB=512).start()
+    server.put("large", VALUE)
+    client = server.client()
+    pipeline = Pipeline(client)
+    pipeline.send(*(get(number, "large") for number in range(40)))
+    wait_until(lambda: admission(server, "used_bytes", "pages") > 8 << 20, 20, "unread pages")
+
+    def is_prompt():
+        """A read that yields to those pages takes a second."""
+        began = time.monotonic()
+        expect_served([begin(client, "Range", key=b"large")])
+        return time.monotonic() - began < 0.9
+
+    wait_until(is_prompt, 10, "a prompt get")
+    pipeline.take(40)
 
 
 @test

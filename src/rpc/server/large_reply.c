@@ -8,6 +8,7 @@
 #include "rpc/server/reply_buffer.h"
 #include "rpc/server/response_memory.h"
 #include "rpc/server/send.h"
+#include "rpc/transport/connections.h"
 
 #include <stdio.h>
 
@@ -24,6 +25,7 @@
  * running read counts as RUNNING_BYTES, because it reserves memory only once it knows its size. */
 #define YIELD_MS_MAX 1000
 #define YIELD_BYTES (6 * MIB)
+#define RECEIVING_MS 100 /* a client whose socket has been idle for longer is not waited for */
 #define RUNNING_BYTES (4 * MIB)
 
 /* After a shorter wait for memory, a request still has its place, which slows its client down. */
@@ -85,7 +87,9 @@ bool rpc_large_reply_yields(const struct rpc_large_reply *reply, size_t running_
     if (now_ms >= reply->yields_until_ms)
         return false;
     size_t bytes = admission_used_by(reply->memory->admission, ADMISSION_PAGES, reply->client);
-    return bytes > 0 && bytes + running_count * RUNNING_BYTES > YIELD_BYTES;
+    return bytes > 0 && bytes + running_count * RUNNING_BYTES > YIELD_BYTES &&
+           rpc__connection_progress_at_ms(reply->client, ADMISSION_TO_CLIENT, now_ms) >
+               now_ms - RECEIVING_MS;
 }
 
 bool rpc_large_reply_step_aside(struct rpc_large_reply *reply, uint64_t now_ms) {
@@ -152,8 +156,9 @@ static enum status reserve(struct building *b, size_t response_bytes) {
     if (bytes > least(limit + EXCESS_BYTES_MAX, RESPONSE_BYTES_MAX))
         return refuse_too_large(b, bytes, limit);
     bytes = least(bytes * reply->copies, bytes_max);
-    if (bytes > reply->memory->bytes && rpc_large_reply_class(bytes) != reply->memory->class)
-        admission_move(reply->memory, rpc_large_reply_class(bytes), 0);
+    enum admission_class class = rpc_large_reply_class(reply->call, bytes);
+    if (bytes > reply->memory->bytes && class != reply->memory->class)
+        admission_move(reply->memory, class, 0);
     if (bytes <= REPLY_SMALL_BYTES_MAX || admission_reserve(reply->memory, bytes, clock_ms()))
         return STATUS_OK;
     if (bytes <= ADMISSION_PASSING_BYTES_MAX * reply->copies &&

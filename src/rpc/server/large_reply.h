@@ -28,9 +28,7 @@ struct rpc_large_reply {
 bool rpc_call_is_congested(const struct rpc_call *call);
 
 /* Pages and lists are separate classes, so that a long list never delays a page. */
-static inline enum admission_class rpc_large_reply_class(size_t bytes) {
-    return bytes > ADMISSION_PAGE_BYTES_MAX ? ADMISSION_LISTS : ADMISSION_PAGES;
-}
+enum admission_class rpc_large_reply_class(const struct rpc_call *call, size_t bytes);
 
 /* Reserves memory for the response to a write, before it is executed. False: the write must wait
  * for it with a large reply, and then call rpc_large_reply_resume_write(). */

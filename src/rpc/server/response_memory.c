@@ -31,6 +31,12 @@ bool rpc__is_large_write(const struct rpc_call *call, size_t bytes) {
            (bytes >= LARGE_WRITE_BYTES_MIN || rpc_call_is_congested(call));
 }
 
+enum admission_class rpc_large_reply_class(const struct rpc_call *call, size_t bytes) {
+    if (bytes > ADMISSION_PAGE_BYTES_MAX)
+        return ADMISSION_LISTS;
+    return is_write(call) ? ADMISSION_WRITE_PAGES : ADMISSION_PAGES;
+}
+
 void rpc__answer_take_buffer(struct rpc_call *call, struct rpc__answer *answer,
                              struct rpc__reply_buffer *buffer) {
     answer->charge = call->charge = rpc__charge_ref(buffer->charge);
@@ -40,7 +46,7 @@ void rpc__answer_take_buffer(struct rpc_call *call, struct rpc__answer *answer,
 bool rpc_call_reserve_response(struct rpc_call *call, size_t bytes) {
     bool is_large = rpc__is_large_write(call, bytes);
     admission_reservation_init(&call->memory, call->queue->server->admission,
-                               is_large ? rpc_large_reply_class(bytes) : ADMISSION_RESPONSES,
+                               is_large ? rpc_large_reply_class(call, bytes) : ADMISSION_RESPONSES,
                                call->client);
     return admission_reserve(&call->memory, bytes, clock_ms());
 }
@@ -53,7 +59,7 @@ static bool may_keep(const struct rpc_call *call, enum admission_class class, si
     size_t used_bytes = admission_used(server->admission, class) +
                         admission_used_by(server->admission, ADMISSION_RESPONSES, 0);
     size_t list_bytes =
-        class == ADMISSION_PAGES ? admission_used(server->admission, ADMISSION_LISTS) : 0;
+        class == ADMISSION_LISTS ? 0 : admission_used(server->admission, ADMISSION_LISTS);
     size_t more_bytes = bytes - least(bytes, call->memory.bytes);
     return more_bytes == 0 || used_bytes <= call->memory.bytes ||
            used_bytes + list_bytes + more_bytes <=
@@ -63,7 +69,7 @@ static bool may_keep(const struct rpc_call *call, enum admission_class class, si
 static void charge_large_write(struct rpc_call *call, struct rpc__answer *answer, size_t bytes) {
     struct admission *admission = call->queue->server->admission;
     enum admission_class class =
-        rpc_large_reply_class(bytes > call->memory.bytes ? bytes : call->memory.bytes);
+        rpc_large_reply_class(call, bytes > call->memory.bytes ? bytes : call->memory.bytes);
     struct rpc__charge *charge = rpc__charge_new(admission, class, call->client);
     struct rpc__reply_buffer buffer = {0};
     const grpc_slice head = answer->body;

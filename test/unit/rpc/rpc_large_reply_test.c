@@ -7,8 +7,10 @@
 
 #include "rpc/server/large_reply.h"
 
-enum { READER = 1, BYSTANDER };
-#define UNTIL_MS 1000
+/* They have no sockets, so they count as receiving. */
+enum { READER = 900, BYSTANDER };
+#define NOW_MS 5000
+#define UNTIL_MS (NOW_MS + 1000)
 
 static bool yields(struct admission_reservation *unsent, admission_client client,
                    size_t running_count, uint64_t now_ms) {
@@ -24,14 +26,14 @@ static void a_read_yields_briefly_and_only_to_the_pages_of_its_own_client(void *
     struct admission_reservation unsent;
     admission_reservation_init(&unsent, admission, ADMISSION_LISTS, READER);
     admission_resize(&unsent, 40 * MIB);
-    assert_false(yields(&unsent, READER, 3, 0));
+    assert_false(yields(&unsent, READER, 3, NOW_MS));
     admission_move(&unsent, ADMISSION_PAGES, 10 * MIB);
-    assert_true(yields(&unsent, READER, 0, 0));
-    assert_false(yields(&unsent, BYSTANDER, 0, 0));
+    assert_true(yields(&unsent, READER, 0, NOW_MS));
+    assert_false(yields(&unsent, BYSTANDER, 0, NOW_MS));
     assert_false(yields(&unsent, READER, 0, UNTIL_MS));
     admission_shrink_by(&unsent, 4 * MIB);
-    assert_false(yields(&unsent, READER, 0, 0));
-    assert_true(yields(&unsent, READER, 1, 0));
+    assert_false(yields(&unsent, READER, 0, NOW_MS));
+    assert_true(yields(&unsent, READER, 1, NOW_MS));
     admission_release(&unsent);
     assert_int_equal(admission_used_total(admission), 0);
     admission_unref(admission);
