@@ -66,6 +66,17 @@ static bool has_begun_bulk(const struct admission_gate *gate,
            rpc__connection_undelivered_bytes(client) >= BEGUN_BYTES_MIN;
 }
 
+/* A stream that sends small messages is not counted while it is silent. */
+static void proceed(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+    if (receipt->is_of_stream && receipt->ticket.lane == ADMISSION_LANE_SMALL) {
+        rpc__receipt_leave(queue, receipt);
+    } else if (receipt->is_of_stream) {
+        rpc__receipt_set_timed(queue, receipt, true);
+        start_ticking(queue);
+    }
+    receipt->on_admitted(receipt);
+}
+
 static void on_admit(struct rpc__job *job) {
     struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, receipts.admit);
     struct admission_gate *gate = &queue->receipts.gate;
@@ -81,7 +92,7 @@ static void on_admit(struct rpc__job *job) {
         }
         receipt->waited_ms = clock_ms() - receipt->waits_since_ms;
         admission_count_wait(admission_of(queue), ticket->memory.class, receipt->waited_ms);
-        receipt->on_admitted(receipt);
+        proceed(queue, receipt);
         queue->unsettled++;
     }
     if (gate->refusable_count * gate->gate_count >= CROWD_MIN && !queue->receipts.measure.is_set)
@@ -116,7 +127,7 @@ static void describe(struct rpc__receipt *receipt, const struct rpc_server *serv
 
 static void enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket)) {
-        receipt->on_admitted(receipt);
+        proceed(queue, receipt);
         return;
     }
     rpc__receipt_set_timed(queue, receipt, false);
@@ -153,29 +164,14 @@ void rpc__receive_part(struct rpc_call *call, size_t bytes) {
                               call->origin != NULL ? call->origin->message : ticket);
 }
 
-/* ---- Streams --------------------------------------------------------------------------------- */
-
-/* A stream that sends small messages is not counted while it is silent. */
-static void begin_turn(struct rpc__receipt *receipt) {
-    struct rpc__turn *turn = CONTAINER_OF(receipt, struct rpc__turn, receipt);
-    if (receipt->ticket.lane == ADMISSION_LANE_SMALL) {
-        rpc__receipt_leave(turn->queue, receipt);
-    } else {
-        rpc__receipt_set_timed(turn->queue, receipt, true);
-        start_ticking(turn->queue);
-    }
-    turn->run(turn);
-}
-
-void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route, admission_client client,
-                    size_t bytes) {
-    struct rpc__receipt *receipt = &turn->receipt;
-    describe(receipt, turn->queue->server, route, client, bytes);
-    receipt->on_admitted = begin_turn;
+void rpc__receipt_enter_stream(struct rpc__queue *queue, struct rpc__receipt *receipt,
+                               const struct rpc__route *route, admission_client client,
+                               size_t bytes) {
+    describe(receipt, queue->server, route, client, bytes);
     if (receipt->ticket.is_small_method || route->method->access == RPC__FOR_NODES)
-        turn->run(turn);
+        receipt->on_admitted(receipt);
     else
-        enter(turn->queue, receipt);
+        enter(queue, receipt);
 }
 
 /* ---- Slow senders ---------------------------------------------------------------------------- */

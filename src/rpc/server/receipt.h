@@ -22,13 +22,6 @@ struct rpc__receipt {
     unsigned ticks;
 };
 
-/* A stream's request for admission to receive its next message. */
-struct rpc__turn {
-    struct rpc__receipt receipt;
-    struct rpc__queue *queue;
-    void (*run)(struct rpc__turn *turn); /* starts to receive, and returns */
-};
-
 /* A queue's admission state. Only the queue's thread uses it. */
 struct rpc__receipts {
     LIST_HEAD(, rpc__receipt) timed;
@@ -47,10 +40,11 @@ void rpc__receipt_enter(struct rpc_call *call, size_t bytes,
 void rpc__receive_part(struct rpc_call *call, size_t bytes);
 /* Starts or stops timing a receipt that holds memory for a possibly slow sender. */
 void rpc__receipt_set_timed(struct rpc__queue *queue, struct rpc__receipt *receipt, bool is_timed);
-/* Runs a stream's turn once its message is admitted: at once, or later. `bytes` is known only if
- * the message has arrived after an earlier turn was over. */
-void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route, admission_client client,
-                    size_t bytes);
+/* Requests admission for a stream's message. `bytes` is known if the stream has lost its place
+ * while it was silent, and the message has arrived since. */
+void rpc__receipt_enter_stream(struct rpc__queue *queue, struct rpc__receipt *receipt,
+                               const struct rpc__route *route, admission_client client,
+                               size_t bytes);
 /* The message is here. */
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes);
 /* Releases the receipt's memory, or cancels its wait. May be repeated. */

@@ -67,7 +67,7 @@ static void identify(struct rpc__stream *stream, const struct rpc_call *call) {
     stream->origin = (struct rpc__origin){.identity = rpc__identity_of(call),
                                           .via = call->endpoint->is_in_process ? "http" : "grpc",
                                           .grpc = call->grpc,
-                                          .message = &stream->turn.receipt.ticket};
+                                          .message = &stream->receipt.ticket};
     if (stream->origin.identity.address[0] != '\0')
         stream->row = rpc__clients_open_stream(call->queue->server->load.clients,
                                                &stream->origin.identity, clock_ms());
@@ -216,8 +216,8 @@ static void on_sent(struct rpc__event *event, bool is_ok) {
     go_on(stream);
 }
 
-static void on_turn(struct rpc__turn *turn) {
-    struct rpc__stream *stream = CONTAINER_OF(turn, struct rpc__stream, turn);
+static void on_turn(struct rpc__receipt *receipt) {
+    struct rpc__stream *stream = CONTAINER_OF(receipt, struct rpc__stream, receipt);
     if (stream->body == NULL) {
         grpc_op op = {.op = GRPC_OP_RECV_MESSAGE, .data.recv_message.recv_message = &stream->body};
         rpc__batch_start(stream->grpc, &op, 1, &stream->received);
@@ -230,7 +230,7 @@ static void on_turn(struct rpc__turn *turn) {
 
 /* This happens only before the first message, so nothing is lost, and clients open another. */
 static void on_refused(struct rpc__receipt *receipt, const char *reason) {
-    struct rpc__stream *stream = CONTAINER_OF(receipt, struct rpc__stream, turn.receipt);
+    struct rpc__stream *stream = CONTAINER_OF(receipt, struct rpc__stream, receipt);
     rpc__stream_stop_receiving(stream);
     rpc__stream_cancel(stream, GRPC_STATUS_UNAVAILABLE, reason);
 }
@@ -350,11 +350,10 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     stream->sent.run = on_sent;
     stream->received.run = on_received;
     stream->closed.run = on_closed;
-    stream->turn.queue = queue;
-    stream->turn.run = on_turn;
-    stream->turn.receipt = (struct rpc__receipt){.ticket.is_refusable = true,
-                                                 .is_of_stream = true,
-                                                 .on_refused = on_refused};
+    stream->receipt = (struct rpc__receipt){.ticket.is_refusable = true,
+                                            .is_of_stream = true,
+                                            .on_admitted = on_turn,
+                                            .on_refused = on_refused};
     stream->job.run = on_job;
     STAILQ_INIT(&stream->out);
     CHECK(pthread_mutex_init(&stream->lock, NULL) == 0);

@@ -31,9 +31,10 @@ void rpc__stream_receive_next(struct rpc__stream *stream) {
     stream->wants_message = is_wanted && !stream->is_receiving;
     pthread_mutex_unlock(&stream->lock);
     if (is_wanted) /* the owner is done with the last message */
-        rpc__receipt_leave(stream->queue, &stream->turn.receipt);
+        rpc__receipt_leave(stream->queue, &stream->receipt);
     if (stream->is_receiving)
-        rpc__turn_take(&stream->turn, stream->route, stream->client, ADMISSION_SIZE_UNKNOWN);
+        rpc__receipt_enter_stream(stream->queue, &stream->receipt, stream->route, stream->client,
+                                  ADMISSION_SIZE_UNKNOWN);
 }
 
 static void deliver(struct rpc__stream *stream) {
@@ -55,7 +56,7 @@ static void drop_body(struct rpc__stream *stream) {
 
 /* A stream that was silent has lost its place at the gate, so a bulk message waits for another. */
 static void handle_message(struct rpc__stream *stream) {
-    struct rpc__receipt *receipt = &stream->turn.receipt;
+    struct rpc__receipt *receipt = &stream->receipt;
     struct admission_reservation *memory = &receipt->ticket.memory;
     size_t bytes = grpc_byte_buffer_length(stream->body);
     if (bytes > stream->route->bytes_max) {
@@ -77,7 +78,7 @@ static void handle_message(struct rpc__stream *stream) {
         admission_resize(memory, bytes);
     stream->is_receiving = !has_place && !stream->is_over_limit;
     if (stream->is_receiving)
-        rpc__turn_take(&stream->turn, stream->route, stream->client, bytes);
+        rpc__receipt_enter_stream(stream->queue, receipt, stream->route, stream->client, bytes);
     else
         deliver(stream);
 }
@@ -109,9 +110,9 @@ void rpc__stream_admitted(struct rpc__stream *stream) {
 }
 
 void rpc__stream_stop_receiving(struct rpc__stream *stream) {
-    if (stream->turn.receipt.ticket.place == ADMISSION_WAITING) {
+    if (stream->receipt.ticket.place == ADMISSION_WAITING) {
         stream->is_receiving = false;
         drop_body(stream);
     }
-    rpc__receipt_leave(stream->queue, &stream->turn.receipt);
+    rpc__receipt_leave(stream->queue, &stream->receipt);
 }

@@ -276,7 +276,7 @@ void rpc__stream_sent(struct rpc__stream *stream) {
  * first shortage that finds it sending. Clients open another stream, and a watch resumes. */
 void rpc__stream_cancel_if_evicted(struct rpc__stream *stream, uint64_t now_ms) {
     pthread_mutex_lock(&stream->lock);
-    size_t held_bytes = stream->out_bytes + stream->turn.receipt.ticket.memory.bytes;
+    size_t held_bytes = stream->out_bytes + stream->receipt.ticket.memory.bytes;
     struct admission_reservation *memory =
         stream->out_shared_bytes > 0 ? &stream->events_memory : &stream->out_memory;
     if (held_bytes > ADMISSION_STREAM_BYTES && stream->is_sending && !stream->is_cancelling)

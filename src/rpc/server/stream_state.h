@@ -27,7 +27,7 @@ struct rpc__stream {
     struct rpc__event received;
     struct rpc__event closed;
     struct rpc__timer deadline;
-    struct rpc__turn turn;  /* to receive */
+    struct rpc__receipt receipt;
     grpc_byte_buffer *body; /* what is being received, or waits at the gate */
     int cancelled;          /* written by gRPC */
     size_t sending_bytes;
