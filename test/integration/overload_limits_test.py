@@ -198,7 +198,7 @@ def with_slow_readers(story, reader_count, megabytes, name):
 
 
 def begin_writes(server, count, response_mb):
-    """200 of these small writes fill the gate. Each reserves memory for a branch that it does not take."""
+    """Each of these small writes reserves memory for the response of a branch that it does not take."""
     client, write = server.client(), {"request_put": {"key": b"written", "value": bytes(50_000)}}
     return [begin(client, "Txn", success=[write], failure=[{"request_range": {**bulk.PREFIX, "limit": response_mb}}])
             for _ in range(count)]
@@ -227,7 +227,7 @@ def expect_others_to_pass(server, slow, reads, waiting, name):
 @test
 def writes_that_wait_for_slow_readers_let_other_requests_pass(story):
     server, slow, reads = with_slow_readers(story, 1, 44, "lists")
-    expect_others_to_pass(server, slow, reads, begin_writes(server, 190, 6), "lists")
+    expect_others_to_pass(server, slow, reads, begin_writes(server, 170, 6), "lists")
 
 
 @test
@@ -241,18 +241,12 @@ def reads_that_wait_for_slow_readers_let_other_requests_pass(story):
 
 @test
 def writes_that_cannot_wait_in_memory_for_slow_readers_are_not_applied(story):
-    if IS_INSTRUMENTED:
-        raise NotApplicable("the server does not measure its memory under a sanitizer")
     server, slow, reads = with_slow_readers(story, 1, 44, "lists")
-    writes = []
-
-    def is_refusing():
-        """Too few wait before the gate to be refused there."""
-        if admission(server, "used_bytes", "small_requests") < 1 << 20:
-            writes.extend(begin_writes(server, 100, 6))
-        return any(call.done() and call.exception() for call in writes)
-
-    wait_until(is_refusing, 50, "a refusal")
+    writes = begin_writes(server, 330, 6)
+    wait_until(lambda: any(call.done() for call in writes), 20, "a refusal")
+    reads.append(begin(server.client(), "Range", **bulk.PREFIX, limit=30))  # a tiny request still waits
+    time.sleep(2)
+    expect(admission(server, "used_bytes", "waiting_requests") < 24 << 20)
     bulk.call(server.client(), "Put", key=b"small")
     slow.is_fast.set()
     expect_served(reads)

@@ -97,7 +97,8 @@ bool rpc_large_reply_step_aside(struct rpc_large_reply *reply, uint64_t now_ms) 
     struct admission_ticket *ticket = &reply->call->receipt.ticket;
     if (ticket->place != ADMISSION_ADMITTED || now_ms < reply->memory->waits_since_ms + LATE_MS)
         return true;
-    if (ticket->memory.class == ADMISSION_SMALL_REQUESTS && admission_is_memory_low(admission) &&
+    if (ticket->memory.class == ADMISSION_SMALL_REQUESTS &&
+        ticket->message_bytes > ADMISSION_EXEMPT_BYTES_MAX &&
         admission_level(admission, ADMISSION_SLOW_REQUESTS) == ADMISSION_NEARLY_FULL) {
         admission_count_refusal(admission, ADMISSION_SLOW_REQUESTS);
         return false;
