@@ -224,7 +224,7 @@ static void on_turn(struct rpc__receipt *receipt) {
         return;
     }
     stream->is_handled = true;
-    rpc__stream_admitted(stream);
+    rpc__stream_received(stream, true);
     go_on(stream);
 }
 

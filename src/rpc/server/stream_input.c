@@ -95,18 +95,12 @@ void rpc__stream_received(struct rpc__stream *stream, bool is_ok) {
     stream->is_receiving = false;
     if (stream->is_closed || !is_ok || rpc__stream_is_ending(stream))
         drop_body(stream);
+    else if (stream->receipt.ticket.message_bytes != ADMISSION_SIZE_UNKNOWN)
+        deliver(stream); /* it had arrived before, and has now passed the gate */
     else if (stream->body != NULL)
         handle_message(stream);
     else
         handle_half_close(stream);
-}
-
-void rpc__stream_admitted(struct rpc__stream *stream) {
-    stream->is_receiving = false;
-    if (rpc__stream_is_ending(stream))
-        drop_body(stream);
-    else
-        deliver(stream);
 }
 
 void rpc__stream_stop_receiving(struct rpc__stream *stream) {

@@ -81,8 +81,6 @@ void rpc__stream_count_message(struct rpc__stream *stream, _Atomic uint64_t *cou
 /* stream_input.c, on the stream's thread. */
 void rpc__stream_receive_next(struct rpc__stream *stream);
 void rpc__stream_received(struct rpc__stream *stream, bool is_ok);
-/* A message that had arrived and waited at the gate has its turn. */
-void rpc__stream_admitted(struct rpc__stream *stream);
 void rpc__stream_stop_receiving(struct rpc__stream *stream);
 
 /* stream_output.c. The first two with the lock, the others on the stream's thread. */
