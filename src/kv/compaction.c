@@ -33,11 +33,11 @@ enum status kv__compact(struct kv_machine *m, const struct kv_request *request,
 /* The tombstones at the compacted revision go with the next compaction, so the search begins
  * there. */
 enum status kv_machine_plan_compaction(struct kv_machine *m, int64_t *searched, int64_t last,
-                                       uint64_t bytes, int64_t *ret_revision) {
+                                       uint64_t *bytes, int64_t *ret_revision) {
     int64_t compacted = m->meta.compact_revision;
     int64_t freeing = 0, earlier = 0; /* the last two revisions that free something */
     struct kv_place next = {*searched > compacted ? *searched + 1 : compacted, 0};
-    for (size_t i = 0; compacted < last && bytes != 0; i++) {
+    for (size_t i = 0; compacted < last && *bytes != 0; i++) {
         struct kv_version version, replaced = {0};
         enum status status = kv__version_seek(m, next, &version);
         if (status == STATUS_NOT_FOUND || (status == STATUS_OK && version.place.revision > last))
@@ -48,7 +48,7 @@ enum status kv_machine_plan_compaction(struct kv_machine *m, int64_t *searched, 
             return status;
         next = (struct kv_place){version.place.revision, version.place.sub + 1};
         if (status == STATUS_OK || version.is_tombstone) {
-            bytes -= least(bytes, VERSION_OVERHEAD_BYTES + version.key.len + replaced.value.len);
+            *bytes -= least(*bytes, VERSION_OVERHEAD_BYTES + version.key.len + replaced.value.len);
             earlier = next.revision > freeing ? freeing : earlier;
             freeing = next.revision > compacted ? next.revision : compacted + 1;
         }

@@ -120,11 +120,11 @@ MUST_USE enum status kv_machine_leases(struct kv_machine *m, kv_lease_visit *vis
 MUST_USE enum status kv_machine_revision_at(struct kv_machine *m, uint64_t logged_ms,
                                             int64_t *ret_revision);
 
-/* The oldest revision, up to `last`, at which a compaction frees about `bytes`, or what some
+/* The oldest revision, up to `last`, at which a compaction frees about `*bytes`, or what some
  * milliseconds of reading find; 0: nothing. Advances `*searched` past revisions that free
- * nothing. */
+ * nothing, and reduces `*bytes` by what it has found. */
 MUST_USE enum status kv_machine_plan_compaction(struct kv_machine *m, int64_t *searched,
-                                                int64_t last, uint64_t bytes,
+                                                int64_t last, uint64_t *bytes,
                                                 int64_t *ret_revision);
 
 /* Checks no permission. The origin is unknown if the revision is compacted, or was written before

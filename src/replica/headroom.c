@@ -243,8 +243,9 @@ static bool plan_compaction(struct replica *r, bool is_measured) {
     uint64_t bytes;
     int64_t last;
     enum status status = find_need(r, &bytes, &last);
+    uint64_t left_bytes = bytes;
     if (status == STATUS_OK && bytes > 0)
-        status = kv_machine_plan_compaction(r->machine, &h->searched_revision, last, bytes,
+        status = kv_machine_plan_compaction(r->machine, &h->searched_revision, last, &left_bytes,
                                             &request.revision);
     if (status != STATUS_OK)
         r->ports->fail(r->ports->context, status, meta->applied_index);
@@ -254,6 +255,7 @@ static bool plan_compaction(struct replica *r, bool is_measured) {
     if (is_measured && replica__propose(r, &request, NULL) != STATUS_OK)
         return false;
     r->status.early_compactions_total += is_measured;
+    h->spares_recent = left_bytes > 0 && last < meta->revision;
     h->step = is_measured ? HEADROOM_COMPACTING : HEADROOM_MEASURING;
     h->flush_index = raft_status(r->raft)->last_index;
     return true;
@@ -266,7 +268,7 @@ static bool follow_flushes(struct replica *r) {
     CHECK(h->flush_index != 0 && replica_leads(r));
     raft_index last = raft_status(r->raft)->last_index;
     bool is_sweeping = kv_machine_meta(r->machine)->sweep_revision != 0;
-    if (h->step == HEADROOM_COMPACTING)
+    if (h->step == HEADROOM_COMPACTING && !h->spares_recent) /* or a put would wait in vain */
         h->reported_at_ms = r->now_ms + QUORUM_REPORT_MS;
     h->flush_index = is_sweeping ? last + 1 : least(h->flush_index, last);
     return r->flushed_index >= h->flush_index + r->has_freed_pages;

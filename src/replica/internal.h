@@ -69,8 +69,9 @@ struct replica_headroom {
     uint64_t asked_bytes;      /* the largest write that may still lack space */
     int64_t searched_revision; /* a compaction up to here would free nothing */
     uint64_t reported_at_ms;   /* from then on, `quorum_space` reflects the last compaction */
-    uint64_t begun_at_ms;      /* when the last defragmentation began */
-    uint64_t retry_at_ms;      /* if that one failed, the next may begin then */
+    bool spares_recent;   /* the compaction frees less than is needed, to keep recent history */
+    uint64_t begun_at_ms; /* when the last defragmentation began */
+    uint64_t retry_at_ms; /* if that one failed, the next may begin then */
 };
 
 struct replica {

@@ -17,6 +17,7 @@ phalanx_test(members/writes_continue_during_changes sim members-sim --seeds 1..2
 phalanx_test(members/all_serve_despite_broken_links sim members-sim --links --seeds 1..100)
 phalanx_test(members/a_lagging_follower_is_unready sim members-sim --lag --seeds 1..30)
 phalanx_test(members/history_gives_way_as_needed sim members-sim --space --seeds 1..30)
+phalanx_test(members/a_put_does_not_await_too_small_a_compaction sim members-sim --space --seed 20700433)
 phalanx_test(members/leader_moves_do_not_starve_a_replacement sim members-sim --seed 2776363990)
 
 phalanx_planted_program(members-sim-planted OF members-sim PLANTS members_sim members replica kv raft)
