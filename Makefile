@@ -264,11 +264,13 @@ accidents: build ## stage six incidents in five emulated regions, with dashboard
 	scripts/setup.sh browser
 	/usr/bin/python3 test/accidents/stage.py --quiet $(call scaled,600)
 
+# The last script bounds the loss to two seconds, so its cases run alone.
+backup-faults: export BACKUP_FAULT_SEEDS = 1-$(call scaled,40)
 backup-faults: programs ## cross the backup's faults under 40 seeds
 	scripts/setup.sh test
-	set -e; for name in safety s3 retention faults; do \
-	  BACKUP_FAULT_SEEDS=1-$(call scaled,40) PHALANX_ROUNDS=1 \
-	  /usr/bin/python3 test/integration/backup_$${name}_test.py; done
+	set -e; for name in safety s3 retention; do \
+	  PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/backup_$${name}_test.py; done
+	PHALANX_ROUNDS=1 PHALANX_JOBS=1 /usr/bin/python3 test/integration/backup_faults_test.py
 
 upgrade: release-programs ## test a rolling upgrade from the last release under load, and the rollback to it
 	scripts/setup.sh test

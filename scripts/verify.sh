@@ -23,16 +23,16 @@ fuzz                 release  make fuzz
 asan                 release  make asan-unit
 stress               release  make stress SEED=$seed
 tsan                 release  make tsan-threads TESTS='grpc_threads|stream_permissions|shutdown|watch|tls_renewal|gateway_streams'
-upgrade              release  make upgrade
-migration            release  make migration RELEASES='3.5.36 3.7.4'
+upgrade              release  make upgrade PHALANX_JOBS=3
+migration            release  make migration RELEASES='3.5.36 3.7.4' PHALANX_JOBS=4
 harmless-faults      release  make harmless-faults PERCENT=10
 robustness           release  make robustness
 mesh                 release  make mesh PERCENT=10
-backup-faults        release  make backup-faults PERCENT=10
+backup-faults        release  make backup-faults PERCENT=10 PHALANX_JOBS=4
 backup-s3            release  make backup-s3
 noisy                release  make noisy
 large-entries        release  make large-entries
-systemd              release  make systemd
+systemd              release  make systemd PHALANX_JOBS=4
 examples             release  make etcd-examples
 installers           release  make installers
 file-systems         release  make file-systems TESTS='disk|powercut'
@@ -41,7 +41,7 @@ release-gate         release  make release-gate IO_PATHS=default
 dist-test            weekly   make dist-test IO_PATHS=upstream
 dist-threads         weekly   make dist-test GRPC_THREADS=4 TESTS='/api|backup_s3|cluster_key|etcd_|gateway|grpc_threads|hostile|large_read|links|noisy|pipeline|rude|shutdown|tls|watch'
 plants               weekly   make plants PLANT_SEEDS=20
-upgrade-older        weekly   make upgrade-older
+upgrade-older        weekly   make upgrade-older PHALANX_JOBS=3
 migration-all        weekly   make migration
 harmless-faults-all  weekly   make harmless-faults
 mesh-all             weekly   make mesh
@@ -156,7 +156,7 @@ run_command() ( # command
         BENCH_LARGE_MB=1024"
     # The caller's variables must not narrow a row, or make it test another program.
     unset MAKEFLAGS TESTS STAGES PERCENT MINUTES FUZZ_SECONDS RELEASES IO_PATHS NOISY_ONLY HEAP_ONLY \
-        CONTROL ETCD_CONTROL TEST_PROGRAMS PHALANX_SERVER PHALANX_CLI PHALANX_PACKAGE PHALANX_ROUNDS
+        CONTROL ETCD_CONTROL TEST_PROGRAMS PHALANX_SERVER PHALANX_CLI PHALANX_PACKAGE PHALANX_ROUNDS PHALANX_JOBS
     eval "$1"
 )
 

@@ -31,8 +31,9 @@ def make_package(folder, finished, server):
         shutil.copy(finished, folder)
         return
     build = pathlib.Path(server).parents[1]
-    run("cmake", "--build", build, "--target", "manual")
-    run(build.parent / "scripts/package.sh",
+    alone = ("flock", build)  # other tests may use this build at the same time
+    run(*alone, "cmake", "--build", build, "--target", "manual")
+    run(*alone, build.parent / "scripts/package.sh",
         env={**os.environ, "PACKAGE_DIR": str(folder), "DPKG_DEB_COMPRESSOR_TYPE": "none"})
 
 

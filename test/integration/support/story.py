@@ -16,6 +16,7 @@ import time
 import traceback
 
 from support import exits, ssl_errors
+from support.jobs import run_together
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 SERVER = os.environ.get("PHALANX_SERVER", str(ROOT / "build/bin/phalanx-server"))
@@ -313,6 +314,9 @@ def main():
               if len(sys.argv) == 1 or function.__name__ in sys.argv[1:]]
     if unknown := set(sys.argv[1:]) - {function.__name__ for function in chosen}:
         sys.exit(f"this script has no test {', '.join(sorted(unknown))}")
+    if (jobs := min(int(os.environ.get("PHALANX_JOBS") or 1), len(chosen))) > 1:
+        statuses = set(run_together([function.__name__ for function in chosen], seed, jobs))
+        sys.exit(1 if statuses - {0, SKIPPED} else max(statuses))
     print(f"replay: PHALANX_SEED={seed} python3 {' '.join(sys.argv)}", flush=True)
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job ignores it
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
