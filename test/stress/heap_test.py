@@ -190,7 +190,10 @@ def the_requests_of_unread_pipelines_are_charged_and_evicted(story):
         return not all(connection.open_calls for connection in connections)
 
     expect(any(has_evicted() for _ in range(25)), "no stream was evicted")
-    expect(node.charged(only="stream_messages") > loads.LARGEST / MIB, "the other messages are not charged")
+    has_evicted()  # one more, which finds free memory and stays
+    wait_until(lambda: exchange(node, connections) or node.charged(only="stream_messages") * MIB ==
+               len(message) * sum(bool(connection.open_calls) for connection in connections) > 0,
+               20, "that exactly the messages of the open streams are charged")
 
 
 def visit(port, request, version=None, protocols=()):
