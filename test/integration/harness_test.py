@@ -55,6 +55,17 @@ def an_unplanned_exit_fails_the_test(_story):
 
 
 @test
+def tests_that_run_together_end_with_the_worst_status(story):
+    script = story.directory / "script.py"
+    environment = {**os.environ, "CI": "false", "PHALANX_JOBS": "2", "PYTHONPATH": str(pathlib.Path(__file__).parent)}
+    for body, status, outcome in (("pass", 0, "ok"), ("raise Skip('why')", 77, "skipped"), ("1 / 0", 1, "FAILED"),
+                                  ("os.kill(os.getpid(), signal.SIGKILL)", 1, "FAILED")):
+        script.write_text(SCRIPT.format(body="    " + body))
+        done = subprocess.run([sys.executable, script], env=environment, capture_output=True, text=True, check=False)
+        expect(done.returncode == status and f"\n{outcome} subject" in done.stdout and "ok passes" in done.stdout, done)
+
+
+@test
 def a_planned_exit_passes(_story):
     status, line = run_case("server = signalled_server(story, signal.SIGKILL)\n"
                             "server.exit_status(), server.start().kill(), server.start().terminate(), server.start()")
