@@ -45,7 +45,8 @@ def cross(story, memory_mb, cases, **settings):
     for _, (way, load, role) in itertools.product(range(story.rounds(1)), cases):
         try:
             outcomes = place.expect_undisturbed((way, load), (role, story.random.choice(ROLES)))
-            expect(set(outcomes) - MAY_BE_REFUSED.get((memory_mb, way, load), set()) == {"ok"}, "neighbors were refused")
+            allowed = MAY_BE_REFUSED.get((memory_mb, way, load), set())
+            expect(set(outcomes) - allowed == {"ok"}, "neighbors were refused")
         except (AssertionError, CallFailed) as failure:
             failed.append(f"{way} {load} {role}")
             story.say(f"FAILED {failed[-1]}: {failure}")
