@@ -52,6 +52,8 @@ if [ "${1:-}" != --older ]; then
 fi
 
 use_version_before 2.6.0
+/usr/bin/python3 test/upgrade/upgrade_test.py
+/usr/bin/python3 test/upgrade/members_test.py
 /usr/bin/python3 test/upgrade/rollback_test.py
 
 # 2.4 has marker files in place of the file `startup`, which matters to an upgrade and to a rollback.
