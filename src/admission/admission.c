@@ -135,6 +135,10 @@ bool admission__fits(const struct admission *admission, enum admission_class cla
         return true;
     if (is_long_lived(class))
         return used + bytes <= admission_limit(admission, class);
+    /* A backlog of writes takes more than its charge when it runs, so it goes first. */
+    if (class == ADMISSION_LISTS && admission_has_waiting(admission, ADMISSION_WRITE_PAGES) &&
+        admission->resident_bytes + bytes > admission->memory_bytes / 4 * 3)
+        return false;
     return (used == 0 && class != ADMISSION_LISTS) ||
            used + bytes <= admission__limit_now(admission, class);
 }

@@ -100,8 +100,9 @@ static bool has_small_room(const struct admission_gate *gate, enum admission_lan
            is_below(gate, ADMISSION_SMALL_REQUESTS, lane == ADMISSION_LANE_NEW ? 2 : 1);
 }
 
+/* An admitted write takes several times its size, so the gate narrows while memory is low. */
 static bool has_bulk_room(const struct admission_gate *gate, enum admission_lane lane) {
-    if (!is_below(gate, ADMISSION_BULK_REQUESTS, 1))
+    if (!is_below(gate, ADMISSION_BULK_REQUESTS, admission_is_memory_low(gate->admission) ? 4 : 1))
         return false;
     switch (lane) {
     case ADMISSION_LANE_SMALL:
@@ -230,14 +231,16 @@ void admission_gate_demote(struct admission_gate *gate, struct admission_ticket 
 }
 
 /* A request that has arrived is kept both as its message and decoded. */
-void admission_gate_step_aside(struct admission_gate *gate, struct admission_ticket *ticket) {
+bool admission_gate_step_aside(struct admission_gate *gate, struct admission_ticket *ticket) {
     bool has_arrived = ticket->message_bytes != ADMISSION_SIZE_UNKNOWN;
     size_t bytes = has_arrived ? 2 * ticket->memory.bytes : ADMISSION_EXPECTED_BYTES;
-    if (ticket->memory.class == ADMISSION_BULK_REQUESTS &&
-        !admission_has_room(gate->admission, ADMISSION_SLOW_REQUESTS, bytes))
-        return;
+    bool needs_room = has_arrived ? ticket->message_bytes > ADMISSION_EXEMPT_BYTES_MAX
+                                  : ticket->memory.class == ADMISSION_BULK_REQUESTS;
+    if (needs_room && !admission_has_room(gate->admission, ADMISSION_SLOW_REQUESTS, bytes))
+        return false;
     (has_arrived ? vacate : admission_gate_demote)(gate, ticket);
     admission_move(&ticket->memory, ADMISSION_SLOW_REQUESTS, bytes);
+    return true;
 }
 
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket) {

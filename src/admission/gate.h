@@ -91,9 +91,9 @@ void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket 
                            size_t bytes);
 /* Like admission_gate_leave(), and the client's next message to this method counts as bulk. */
 void admission_gate_demote(struct admission_gate *gate, struct admission_ticket *ticket);
-/* Moves an admitted ticket to ADMISSION_SLOW_REQUESTS. If that class is full, the ticket keeps its
- * place, but never in the small class. Any thread, once the message has arrived. */
-void admission_gate_step_aside(struct admission_gate *gate, struct admission_ticket *ticket);
+/* Moves an admitted ticket to ADMISSION_SLOW_REQUESTS. False: that class is full. A tiny request
+ * always moves, and so does a slow sender in the small class. Any thread, once it has arrived. */
+bool admission_gate_step_aside(struct admission_gate *gate, struct admission_ticket *ticket);
 /* Removes a ticket from the gate and releases its memory. Valid in every state. */
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket);
 

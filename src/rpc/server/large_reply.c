@@ -97,14 +97,12 @@ bool rpc_large_reply_step_aside(struct rpc_large_reply *reply, uint64_t now_ms) 
     struct admission_ticket *ticket = &reply->call->receipt.ticket;
     if (ticket->place != ADMISSION_ADMITTED || now_ms < reply->memory->waits_since_ms + LATE_MS)
         return true;
-    if (ticket->memory.class == ADMISSION_SMALL_REQUESTS &&
-        ticket->message_bytes > ADMISSION_EXEMPT_BYTES_MAX &&
-        admission_level(admission, ADMISSION_SLOW_REQUESTS) == ADMISSION_NEARLY_FULL) {
-        admission_count_refusal(admission, ADMISSION_SLOW_REQUESTS);
-        return false;
-    }
-    admission_gate_step_aside(&reply->call->queue->receipts.gate, ticket);
-    return true;
+    if (admission_gate_step_aside(&reply->call->queue->receipts.gate, ticket) ||
+        ticket->memory.class == ADMISSION_BULK_REQUESTS ||
+        admission_level(admission, ADMISSION_SMALL_REQUESTS) < ADMISSION_CONGESTED)
+        return true;
+    admission_count_refusal(admission, ADMISSION_SLOW_REQUESTS);
+    return false;
 }
 
 enum status rpc_large_reply_resume_write(struct rpc_large_reply *reply) {

@@ -44,7 +44,7 @@ void rpc_large_reply_close(struct rpc_large_reply *reply);
 bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now_ms);
 
 /* A request that has long waited for memory leaves its place at the gate to others. False: there
- * is no memory for it outside the gate either, so refuse it. */
+ * is no memory for it outside the gate, and it keeps small requests out, so refuse it. */
 MUST_USE bool rpc_large_reply_step_aside(struct rpc_large_reply *reply, uint64_t now_ms);
 
 /* True: do not run the reply yet. gRPC sends a connection's responses largely in order, so a watch

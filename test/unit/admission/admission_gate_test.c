@@ -180,6 +180,32 @@ static void low_memory_refuses_the_newest_requests_of_the_busiest_client(void **
     assert_int_equal(modest->place, ADMISSION_WAITING);
 }
 
+static void the_gate_narrows_for_bulk_messages_only_while_memory_is_low(void **state) {
+    (void)state;
+    admission_note_resident(admission, 73 * MIB);
+    assert_true(is_admitted(enter(WRITER, 2 * MIB)));
+    struct admission_ticket *next = enter(WRITER, MIB);
+    assert_false(is_admitted(next));
+    assert_true(is_admitted(enter(BYSTANDER, KIB)));
+    admission_note_resident(admission, 72 * MIB);
+    assert_ptr_equal(admission_gate_next(&gate), next);
+}
+
+static void an_arrived_request_steps_aside_only_into_free_memory_unless_it_is_tiny(void **state) {
+    (void)state;
+    struct admission_reservation list;
+    admission_reservation_init(&list, admission, ADMISSION_LISTS, BYSTANDER);
+    admission_resize(&list, 48 * MIB);
+    assert_true(admission_gate_step_aside(&gate, enter(WRITER, 2 * MIB)));
+    struct admission_ticket *small = enter(WRITER, KIB);
+    assert_false(admission_gate_step_aside(&gate, small));
+    assert_true(is_admitted(small));
+    assert_true(admission_gate_step_aside(&gate, enter(WRITER, 100)));
+    admission_release(&list);
+    assert_true(admission_gate_step_aside(&gate, small));
+    assert_int_equal(admission_used(admission, ADMISSION_SMALL_REQUESTS), 0);
+}
+
 /* Fills one gate after the other, and returns how many messages they admit. */
 static size_t count_admitted(size_t memory_bytes, size_t gate_count, size_t busy_count,
                              size_t bytes) {
@@ -219,6 +245,8 @@ int main(void) {
         TEST(newcomers_leave_half_of_the_small_class),
         TEST(a_renewal_passes_a_flood_of_small_messages),
         TEST(clients_take_turns),
+        TEST(the_gate_narrows_for_bulk_messages_only_while_memory_is_low),
+        TEST(an_arrived_request_steps_aside_only_into_free_memory_unless_it_is_tiny),
         TEST(a_late_sender_leaves_the_small_class),
         TEST(random_traffic_drains),
         TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),

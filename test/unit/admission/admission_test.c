@@ -229,6 +229,16 @@ static void a_client_that_has_its_share_evicts_only_itself(void **state) {
     assert_true(admission_take_eviction(own, stalled_ms));
 }
 
+static void a_list_waits_for_a_backlog_of_writes_only_if_both_do_not_fit(void **state) {
+    (void)state;
+    admission_note_resident(admission, 40 * MIB);
+    struct admission_reservation *write = waits(ADMISSION_WRITE_PAGES, BOB, MIB);
+    assert_true(may_take(ADMISSION_LISTS, ANN, 30 * MIB));
+    assert_false(may_take(ADMISSION_LISTS, ANN, 40 * MIB));
+    assert_ptr_equal(admission_next(admission, ADMISSION_WRITE_PAGES, NOW_MS), write);
+    assert_true(may_take(ADMISSION_LISTS, ANN, 40 * MIB));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make, drop)
 
 static void idle_connections_leave_room_for_streams(void **state) {
@@ -263,6 +273,7 @@ int main(void) {
         TEST(other_traffic_covers_for_a_response_only_down_to_the_minimal_rate),
         TEST(a_socket_without_counters_gets_a_second_for_each_megabyte),
         TEST(requests_before_the_gate_do_not_block_the_first_list),
+        TEST(a_list_waits_for_a_backlog_of_writes_only_if_both_do_not_fit),
         TEST(a_page_may_wait_behind_a_list_that_its_client_receives),
         TEST(a_client_that_has_its_share_evicts_only_itself),
         TEST(inherited_leases_leave_room_for_their_clients),
