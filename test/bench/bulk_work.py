@@ -15,7 +15,7 @@ import grpc
 from beside_etcd import Compaction
 from rivals import TIMINGS, leader_of, makers, rest, total
 from servers import Programs
-from table import Table
+from table import Table, amount
 
 sys.path.append(str(pathlib.Path(__file__).parents[1] / "integration"))
 
@@ -32,12 +32,12 @@ LEASE = 1
 
 
 def report(results, kind, rows):
-    """`rows`: by metric, the value of each contender, ours first."""
+    """`rows`: by metric, the value of each contender, ours first. The table shows at most three significant digits."""
     contenders = list(next(iter(rows.values())))
     table = Table(kind, *contenders, *["ratio"][:len(contenders) - 1])
     for metric, values in rows.items():
         ours, *others = values.values()
-        table.add(metric, *(f"{value:.1f}" for value in values.values()),
+        table.add(metric, *(amount(float(f"{value:.3g}")) for value in values.values()),
                   *(f"{ours / other:.2f}" for other in others))
         results.add(kind, metric=metric, **values)
     table.publish()
