@@ -29,7 +29,8 @@ def start_nodes(story):
     nodes = [story.server(NODE_ID=name, PEERS=peers, GRPC_ADDR=f"127.0.0.1:{port}", TICK_MS=100,
                           ELECTION=10, HEARTBEAT=3) for name, port in zip(names, PORTS)]
     for name, node in zip(names, nodes):
-        node.launch(under=["bash", "-c", f'exec -a "phalanx-server --name {name}" "$0" "$@"'])
+        # The release's launcher replaces argv[0], so the name is part of an argument.
+        node.launch(under=["bash", "-c", f'exec "$0" "$@" --data-dir "$DATA_DIR --name {name}"'])
     for node in nodes:
         node.wait_until_ready()
 
