@@ -216,16 +216,21 @@ static void on_sent(struct rpc__event *event, bool is_ok) {
     go_on(stream);
 }
 
+static void on_received(struct rpc__event *event, bool is_ok) {
+    struct rpc__stream *stream = CONTAINER_OF(event, struct rpc__stream, received);
+    stream->is_handled = true;
+    rpc__stream_received(stream, is_ok);
+    go_on(stream);
+}
+
 static void on_turn(struct rpc__receipt *receipt) {
     struct rpc__stream *stream = CONTAINER_OF(receipt, struct rpc__stream, receipt);
     if (stream->body == NULL) {
         grpc_op op = {.op = GRPC_OP_RECV_MESSAGE, .data.recv_message.recv_message = &stream->body};
         rpc__batch_start(stream->grpc, &op, 1, &stream->received);
-        return;
+    } else {
+        on_received(&stream->received, true);
     }
-    stream->is_handled = true;
-    rpc__stream_received(stream, true);
-    go_on(stream);
 }
 
 /* This happens only before the first message, so nothing is lost, and clients open another. */
@@ -233,13 +238,6 @@ static void on_refused(struct rpc__receipt *receipt, const char *reason) {
     struct rpc__stream *stream = CONTAINER_OF(receipt, struct rpc__stream, receipt);
     rpc__stream_stop_receiving(stream);
     rpc__stream_cancel(stream, GRPC_STATUS_UNAVAILABLE, reason);
-}
-
-static void on_received(struct rpc__event *event, bool is_ok) {
-    struct rpc__stream *stream = CONTAINER_OF(event, struct rpc__stream, received);
-    stream->is_handled = true;
-    rpc__stream_received(stream, is_ok);
-    go_on(stream);
 }
 
 static void on_closed(struct rpc__event *event, bool is_ok) {
