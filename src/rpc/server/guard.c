@@ -84,13 +84,16 @@ bool rpc__guard_is_to_blame(size_t grown_bytes, uint64_t own_bytes, uint64_t all
            grown_bytes / POSSIBLE_FACTOR <= own_bytes;
 }
 
-static void suspect(struct rpc__guard *guard, size_t grown_bytes) {
+/* Messages count as traffic too, because they may have waited in their windows for a long time. */
+static void suspect(struct rpc__guard *guard, size_t grown_bytes, uint64_t message_bytes) {
     struct rpc__debtor debtor = rpc__connections_mark();
+    uint64_t all_bytes = debtor.all_received_bytes + message_bytes - guard->marked_message_bytes;
     /* The first mark only tells where the next one starts from. */
     if (guard->is_suspicious &&
-        rpc__guard_is_to_blame(grown_bytes, debtor.received_bytes, debtor.all_received_bytes))
+        rpc__guard_is_to_blame(grown_bytes, debtor.received_bytes, all_bytes))
         rpc__connection_shed(debtor.index);
     guard->is_suspicious = true;
+    guard->marked_message_bytes = message_bytes;
 }
 
 static size_t distance(size_t a, size_t b) {
@@ -211,7 +214,7 @@ static void tick(struct rpc__guard *guard) {
     if (grown_bytes > 0 && is_too_much(guard, bytes))
         relieve(guard, rpc__guard_unexplained(guard, messages));
     else if (grown_bytes > 0 && rpc__guard_unexplained(guard, messages) > allowance(guard))
-        suspect(guard, grown_bytes);
+        suspect(guard, grown_bytes, messages);
     else
         guard->is_suspicious = false;
     guard->ticks = grown_bytes == 0 ? guard->ticks + 1 : 0;

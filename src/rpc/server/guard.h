@@ -27,6 +27,7 @@ struct rpc__guard {
     uint64_t seen_shortages;
     unsigned ticks;     /* without growth */
     bool is_suspicious; /* the last tick marked what the connections had received */
+    uint64_t marked_message_bytes;
 };
 
 /* The guard runs for as long as the server serves requests. */
