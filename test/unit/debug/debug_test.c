@@ -428,6 +428,8 @@ static void fits_its_page_with_the_largest_values(void **state) {
     s->is_promoting = s->awaits_promotion = s->is_changing_voters = true;
     s->has_space_alarm = s->has_corrupt_alarm = true;
     s->lineage.is_sealed = s->lineage.is_unchecked = true;
+    s->lineage.has_other_label = s->lineage.may_lack_volume = true;
+    s->needs_compaction = s->can_defragment = true;
     print(debug__print_status);
     print(debug__print_metrics);
     print(debug__print_index);
