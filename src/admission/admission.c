@@ -73,9 +73,13 @@ void admission_note_resident(struct admission *admission, size_t bytes) {
     atomic_store_explicit(&admission->resident_bytes, bytes, memory_order_relaxed);
 }
 
-bool admission_is_memory_low(const struct admission *admission) {
-    return atomic_load_explicit(&admission->resident_bytes, memory_order_relaxed) >
+bool admission__is_memory_low_with(const struct admission *admission, size_t more_bytes) {
+    return atomic_load_explicit(&admission->resident_bytes, memory_order_relaxed) + more_bytes >
            admission->memory_bytes / 4 * 3;
+}
+
+bool admission_is_memory_low(const struct admission *admission) {
+    return admission__is_memory_low_with(admission, 0);
 }
 
 /* ---- Limits ---------------------------------------------------------------------------------- */
@@ -135,10 +139,6 @@ bool admission__fits(const struct admission *admission, enum admission_class cla
         return true;
     if (is_long_lived(class))
         return used + bytes <= admission_limit(admission, class);
-    /* A backlog of writes takes more than its charge when it runs, so it goes first. */
-    if (class == ADMISSION_LISTS && admission_has_waiting(admission, ADMISSION_WRITE_PAGES) &&
-        admission->resident_bytes + bytes > admission->memory_bytes / 4 * 3)
-        return false;
     return (used == 0 && class != ADMISSION_LISTS) ||
            used + bytes <= admission__limit_now(admission, class);
 }

@@ -53,6 +53,7 @@ struct admission_reservation {
     uint64_t waits_since_ms;
     /* Private. */
     bool has_waited;
+    uint64_t yields_until_ms; /* 0: it has not let writes go first */
     uint64_t awaits_since_ms; /* 0: it does not wait for its client */
     size_t backlog_bytes;     /* the most that its connection has had to move since then */
 };

@@ -45,6 +45,7 @@ static inline size_t admission__excess(size_t bytes, size_t limit) {
     return bytes > limit ? bytes - limit : 0;
 }
 
+bool admission__is_memory_low_with(const struct admission *admission, size_t more_bytes);
 size_t admission__borrowed(const struct admission *admission, enum admission_class class);
 /* The limit of a class, given what other classes borrow and the next waiting list needs. */
 size_t admission__limit_now(const struct admission *admission, enum admission_class class);

@@ -7,6 +7,8 @@
 
 /* Only a client that holds at most this much of a class may use the class's last eighth. */
 #define LITTLE_BYTES (256 * KIB)
+/* Long enough for a backlog of writes to run. Busy writers would otherwise starve a list. */
+#define YIELD_MS 2000
 
 void admission_reservation_init(struct admission_reservation *r, struct admission *admission,
                                 enum admission_class class, admission_client client) {
@@ -76,6 +78,17 @@ static bool fits(const struct admission_reservation *r, size_t bytes) {
     return admission__fits(r->admission, r->class, r->bytes, bytes);
 }
 
+/* A backlog of writes takes more than its charge when it runs, so a list lets it go first. */
+static bool yield_to_writes(struct admission_reservation *r, size_t bytes, uint64_t now_ms) {
+    if (r->class != ADMISSION_LISTS || r->has_waited ||
+        !admission_has_waiting(r->admission, ADMISSION_WRITE_PAGES) ||
+        !admission__is_memory_low_with(r->admission, bytes))
+        return false;
+    if (r->yields_until_ms == 0)
+        r->yields_until_ms = now_ms + YIELD_MS;
+    return now_ms < r->yields_until_ms;
+}
+
 /* A new request queues behind its client's waiters, and leaves space for the next waiter. */
 static bool may_overtake(const struct admission_reservation *r, size_t bytes) {
     struct admission__class *class = &r->admission->classes[r->class];
@@ -91,7 +104,8 @@ bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t n
     CHECK(r->wanted_bytes == 0);
     if (bytes <= r->bytes)
         return true;
-    if (is_within_share(r, bytes) && fits(r, bytes) && may_overtake(r, bytes)) {
+    if (is_within_share(r, bytes) && fits(r, bytes) && may_overtake(r, bytes) &&
+        !yield_to_writes(r, bytes, now_ms)) {
         admission_resize(r, bytes);
         return true;
     }
@@ -145,8 +159,8 @@ static void stop_waiting(struct admission_reservation *r) {
 
 /* The caller holds the lock. A client that has used up its share is skipped. A client that waits
  * because the class is full is not skipped, or smaller items could starve it. */
-static struct admission_reservation *grant(struct admission *admission,
-                                           enum admission_class class) {
+static struct admission_reservation *grant(struct admission *admission, enum admission_class class,
+                                           uint64_t now_ms) {
     for (struct admission_entry *entry = admission_queue_first(&admission->classes[class].waiting);
          entry != NULL; entry = admission_queue_next(entry)) {
         struct admission_reservation *r = CONTAINER_OF(entry, struct admission_reservation, entry);
@@ -155,7 +169,7 @@ static struct admission_reservation *grant(struct admission *admission,
             bytes = least(bytes, admission_limit(admission, class));
         if (!is_within_share(r, bytes))
             continue;
-        if (!fits(r, bytes)) {
+        if (!fits(r, bytes) || yield_to_writes(r, bytes, now_ms)) {
             admission->classes[class].awaited_bytes = bytes;
             return NULL;
         }
@@ -172,7 +186,7 @@ struct admission_reservation *admission_next(struct admission *admission,
     if (!admission_has_waiting(admission, class))
         return NULL;
     pthread_mutex_lock(&admission->lock);
-    struct admission_reservation *r = grant(admission, class);
+    struct admission_reservation *r = grant(admission, class, now_ms);
     pthread_mutex_unlock(&admission->lock);
     if (r == NULL) {
         admission_relieve(admission, class, admission->classes[class].awaited_bytes, now_ms);
@@ -192,4 +206,5 @@ void admission_release(struct admission_reservation *r) {
     admission_stop_awaiting(r);
     admission_resize(r, 0);
     r->has_waited = false;
+    r->yields_until_ms = 0;
 }

@@ -239,6 +239,21 @@ static void a_list_waits_for_a_backlog_of_writes_only_if_both_do_not_fit(void **
     assert_true(may_take(ADMISSION_LISTS, ANN, 40 * MIB));
 }
 
+static void writes_that_always_wait_do_not_starve_a_list(void **state) {
+    (void)state;
+    const uint64_t fits_ms = NOW_MS + 5000;
+    admission_note_resident(admission, 40 * MIB);
+    waits(ADMISSION_WRITE_PAGES, BOB, MIB);
+    struct admission_reservation *earlier = given(ADMISSION_LISTS, BOB, 40 * MIB);
+    struct admission_reservation *list = waits(ADMISSION_LISTS, ANN, 40 * MIB);
+    assert_null(admission_next(admission, ADMISSION_LISTS, NOW_MS));
+    admission_release(earlier);
+    assert_null(admission_next(admission, ADMISSION_LISTS, fits_ms));
+    assert_null(admission_next(admission, ADMISSION_LISTS, fits_ms + 1999));
+    assert_ptr_equal(admission_next(admission, ADMISSION_LISTS, fits_ms + 2000), list);
+    assert_true(admission_reserve(list, 41 * MIB, fits_ms + 2000));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make, drop)
 
 static void idle_connections_leave_room_for_streams(void **state) {
@@ -274,6 +289,7 @@ int main(void) {
         TEST(a_socket_without_counters_gets_a_second_for_each_megabyte),
         TEST(requests_before_the_gate_do_not_block_the_first_list),
         TEST(a_list_waits_for_a_backlog_of_writes_only_if_both_do_not_fit),
+        TEST(writes_that_always_wait_do_not_starve_a_list),
         TEST(a_page_may_wait_behind_a_list_that_its_client_receives),
         TEST(a_client_that_has_its_share_evicts_only_itself),
         TEST(inherited_leases_leave_room_for_their_clients),
