@@ -69,6 +69,11 @@ size_t admission_used_total(const struct admission *admission) {
     return bytes;
 }
 
+size_t admission_used_for_large_responses(const struct admission *admission) {
+    return admission_used(admission, ADMISSION_PAGES) + admission_used(admission, ADMISSION_LISTS) +
+           admission_used(admission, ADMISSION_WRITE_PAGES);
+}
+
 void admission_note_resident(struct admission *admission, size_t bytes) {
     atomic_store_explicit(&admission->resident_bytes, bytes, memory_order_relaxed);
 }

@@ -132,6 +132,8 @@ size_t admission_used(const struct admission *admission, enum admission_class cl
 size_t admission_used_by(const struct admission *admission, enum admission_class class,
                          admission_client client);
 size_t admission_used_total(const struct admission *admission);
+/* Pages and lists, of reads and of writes. */
+size_t admission_used_for_large_responses(const struct admission *admission);
 void admission_count_wait(struct admission *admission, enum admission_class class,
                           uint64_t wait_ms);
 void admission_count_refusal(struct admission *admission, enum admission_class class);

@@ -10,7 +10,8 @@
  *   bulk     uses the class of bulk requests only
  *
  * Within a lane, clients take turns. Each thread that receives has a gate of its own, and only that
- * thread may use it. A gate always gets its equal part of a class, and more while some is free. */
+ * thread may use it, except for admission_gate_step_aside(). A gate always gets its equal part of a
+ * class, and more while some is free. */
 #ifndef PHALANX_ADMISSION_GATE_H
 #define PHALANX_ADMISSION_GATE_H
 

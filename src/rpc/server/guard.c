@@ -154,10 +154,7 @@ static size_t allowance(const struct rpc__guard *guard) {
  * counted exactly, so they need less of a margin. */
 static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
-    size_t response_bytes = admission_used(server->admission, ADMISSION_PAGES) +
-                            admission_used(server->admission, ADMISSION_WRITE_PAGES) +
-                            admission_used(server->admission, ADMISSION_LISTS);
-    bytes -= least(bytes, response_bytes / 3);
+    bytes -= least(bytes, admission_used_for_large_responses(server->admission) / 3);
     return bytes / 3 > server->memory_bytes / 4;
 }
 

@@ -34,10 +34,7 @@ static void unmap(void *data, size_t len) {
 }
 
 struct rpc__reply_buffer rpc__reply_buffer_new(struct rpc__charge *charge, size_t bytes) {
-    const struct admission *admission = charge->memory.admission;
-    size_t all_bytes = admission_used(admission, ADMISSION_PAGES) +
-                       admission_used(admission, ADMISSION_LISTS) +
-                       admission_used(admission, ADMISSION_WRITE_PAGES);
+    size_t all_bytes = admission_used_for_large_responses(charge->memory.admission);
     bool is_mapped = bytes >= MAPPED_BYTES_MIN && all_bytes > HEAP_BYTES_MAX;
     void *data = is_mapped ? map_aligned(bytes) : malloc(bytes + 1);
     return (struct rpc__reply_buffer){wire_writer_of(data, bytes), charge, is_mapped};

@@ -121,7 +121,7 @@ struct rpc_handlers {
      * `request` stays valid until rpc_reply(call). `wait_ms`: how long an answer may take to reach
      * the caller before its deadline, at most rpc_call_commit_ms_max() but for KV_PERMIT.
      * STATUS_OVERLOAD, STATUS_UNAVAILABLE: not taken; the room refuses it with that status and the
-     * not-applied mark. */
+     * not-applied mark. The replica's thread calls it again for a write that waited for memory. */
     enum status (*on_request)(void *context, struct rpc_call *call,
                               const struct kv_request *request, uint64_t wait_ms);
     /* Copies the node's newest status. */
