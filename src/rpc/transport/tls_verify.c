@@ -397,16 +397,33 @@ static int conclude(X509_STORE_CTX *store, int error, const struct rpc__tls_rule
     return error;
 }
 
-/* Tells a trusted CA that OpenSSL has failed to match from an unknown one. */
-static bool is_signed_by_trusted_ca(X509_STORE_CTX *store) {
-    X509 *culprit = X509_STORE_CTX_get_current_cert(store);
-    STACK_OF(X509) *cas =
-        culprit != NULL ? X509_STORE_CTX_get1_certs(store, X509_get_issuer_name(culprit)) : NULL;
+static bool is_signed_by_trusted_ca(X509_STORE_CTX *store, X509 *certificate) {
+    STACK_OF(X509) *cas = X509_STORE_CTX_get1_certs(store, X509_get_issuer_name(certificate));
     bool is_signed = false;
     for (int i = 0; i < sk_X509_num(cas) && !is_signed; i++)
-        is_signed = X509_verify(culprit, X509_get0_pubkey(sk_X509_value(cas, i))) == 1;
+        is_signed = X509_verify(certificate, X509_get0_pubkey(sk_X509_value(cas, i))) == 1;
     sk_X509_pop_free(cas, X509_free);
     return is_signed;
+}
+
+/* Tells a CA that OpenSSL has failed to match from an unknown one. This only words an error, so it
+ * follows the signatures through the first few certificates, in the order that they were sent. */
+static bool leads_to_trusted_ca(X509_STORE_CTX *store) {
+    enum { SENT_MAX = 6 };
+    const STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(store);
+    X509 *last = X509_STORE_CTX_get_current_cert(store);
+    if (last == NULL)
+        return false;
+    bool is_trusted = is_signed_by_trusted_ca(store, last);
+    for (int i = 0; i < sk_X509_num(sent) && i < SENT_MAX && !is_trusted; i++) {
+        X509 *ca = sk_X509_value(sent, i);
+        if (X509_NAME_cmp(X509_get_issuer_name(last), X509_get_subject_name(ca)) != 0 ||
+            X509_get0_pubkey(ca) == NULL || X509_verify(last, X509_get0_pubkey(ca)) != 1)
+            continue;
+        last = ca;
+        is_trusted = is_signed_by_trusted_ca(store, last);
+    }
+    return is_trusted;
 }
 
 /* A certificate must pass all of OpenSSL's rules or all of etcd's, and never a mix. */
@@ -424,7 +441,7 @@ int rpc__tls_verify(X509_STORE_CTX *store, const struct rpc__tls_rules *rules,
     int error = check_chain(store);
     if (!rules->accepts_as_etcd &&
         failure_of(error, X509_STORE_CTX_get0_cert(store), rules->is_server) == untrusted &&
-        is_signed_by_trusted_ca(store))
+        leads_to_trusted_ca(store))
         error = X509_V_ERR_AKID_SKID_MISMATCH;
     error = conclude(store, error, rules, false, ret_reason);
     if (rules->accepts_as_etcd && error != X509_V_OK && error != X509_V_ERR_CERT_REVOKED)

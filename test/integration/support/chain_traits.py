@@ -26,6 +26,7 @@ REVOKED_SERIAL = 666
 UNTRUSTED, NO_CA, UNMATCHED = "CA that is not trusted", "lacks CA:TRUE", "needs an authorityKeyIdentifier"
 
 MIDDLE = {"middle.serial": 2}
+RENEWED_MIDDLE = {"middle.key_id": der(4, b"new"), "leaf.issuer_id": sequence(der(0x80, b"old"))}
 NO_SIGNATURE = {"leaf.usage": ENCIPHERMENT}
 
 
@@ -91,7 +92,8 @@ ONLY_ETCD = {
     "CA renewed with another key ID": ({"root.key_id": der(4, b"new"), "leaf.issuer_id": sequence(der(0x80, b"old"))},
                                        UNMATCHED),
     "two intermediates of one name": ({**MIDDLE, "twin.name": "middle {}", "twin.holder": "twin",
-                                       "sent": ["twin", "middle"]}, UNTRUSTED),
+                                       "sent": ["twin", "middle"]}, UNMATCHED),
+    "intermediate renewed with another key ID": (RENEWED_MIDDLE, UNMATCHED),
     "two roots of one name": ({"twin.holder": "twin", "twin.issuer": "twin", "trusted": ["twin", "root"]}, UNMATCHED),
     "expired trusted copy of the intermediate": ({**MIDDLE, "old.name": "middle {}", "old.holder": "middle",
                                                   "old.dates": PAST, "trusted": ["old", "root"]}, "has expired"),
@@ -135,6 +137,8 @@ ONLY_OPENSSL = {
 
 NEITHER = {
     "unknown root": ({"trusted": [], "sent": ["root"]}, UNTRUSTED),
+    "renewed intermediate of an unknown root": ({**RENEWED_MIDDLE, "trusted": [], "sent": ["middle", "root"]},
+                                                UNTRUSTED),
     "missing intermediate": ({**MIDDLE, "sent": []}, UNTRUSTED),
     "leaf signed by another key": ({"leaf.signer": "stranger"}, UNTRUSTED),
     "intermediate signed by another key": ({"middle.signer": "stranger"}, UNTRUSTED),
