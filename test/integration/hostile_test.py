@@ -4,6 +4,7 @@ within two seconds, and gives the memory back."""
 import contextlib
 import http.client
 import selectors
+import signal
 import socket
 import time
 
@@ -81,6 +82,7 @@ PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = \
     range(10)
 END_STREAM, END_HEADERS = 1, 4
+ACK = 1
 
 
 def frame(kind, flags=0, stream=0, payload=b""):
@@ -314,6 +316,32 @@ def survives_rapid_resets(story):
 @test
 def survives_rapid_resets_with_four_threads(story):
     check_rapid_resets(story, Victim(story, GRPC_THREADS=4))
+
+
+@test
+def small_calls_on_many_connections_are_no_rapid_resets(story):
+    """They take as much memory for each byte. The pause makes gRPC read them faster than they are served."""
+    victim = Victim(story, MEMORY_MB=8192, GRPC_THREADS=8)
+    connections = [victim.connect() for _ in range(4 if IS_INSTRUMENTED else 40)]
+    streams, body = range(1, 2000, 2), message(kv.PutRequest(key=b"burst"))
+    calls = b"".join(frame(HEADERS, END_HEADERS, stream, request_headers()) + frame(DATA, END_STREAM, stream, body)
+                     for stream in streams)
+    for connection in connections:
+        story.at_end(connection.close)
+        connection.settimeout(patient(60))
+        connection.sendall(HELLO + frame(WINDOW_UPDATE, payload=(1 << 20).to_bytes(4, "big")))
+        connection.recv(1, socket.MSG_PEEK)
+    victim.server.process.send_signal(signal.SIGSTOP)
+    for connection in connections:
+        connection.sendall(frame(SETTINGS, ACK) + calls)
+    victim.server.process.send_signal(signal.SIGCONT)
+    for connection in connections:
+        responses = 0
+        with connection.makefile("rb") as frames:
+            while responses < len(streams):
+                expect(head := frames.read(9), "the connection was closed after", responses, "responses")
+                frames.read(int.from_bytes(head[:3], "big"))
+                responses += head[3] == DATA
 
 
 @test

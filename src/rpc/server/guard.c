@@ -4,7 +4,7 @@
  * thread from ever returning to us: some 13 KB a stream stay until it pauses, and stream limits and
  * quotas do not count them. So a thread looks at the memory of the process. When it grows far
  * beyond what the ledger explains, the connection is closed that has sent the most without
- * delivering messages. A client whose traffic is all requests is never closed.
+ * delivering messages.
  *
  * The same thread tells the queues when memory is short, and returns what closed connections and
  * malloc no longer need. */
@@ -35,9 +35,12 @@
 #define CAN_MEASURE true
 #endif
 
-/* Growth above the recent baseline that triggers a check. This is the memory of ten thousand calls
- * that gRPC has received but not yet delivered. */
+/* Growth above the recent baseline that one connection may cause. This is the memory of ten
+ * thousand calls that gRPC has received but not yet delivered. */
 #define SUSPICIOUS_BYTES (128 * MIB)
+
+/* Growth from which the guard records what each connection sends. */
+#define BURST_BYTES (16 * MIB)
 
 /* A message is kept so many times at most: by gRPC, for the log, in the memtable, and while that is
  * flushed. When the disk is slow, most of it comes long after the message itself. */
@@ -46,7 +49,7 @@
 /* Each tick without growth moves the baseline 1/CALM_PART towards current use: about 1 s in all. */
 #define CALM_PART 16
 
-/* Growth for each byte received that no honest traffic causes; a reset stream has about 90. */
+/* Growth for each byte received that only tiny calls cause; a reset stream has about 90. */
 #define SUSPICIOUS_FACTOR 16
 
 /* No traffic causes this much growth per byte, so a connection that sent less is not to blame. The
@@ -84,12 +87,25 @@ bool rpc__guard_is_to_blame(size_t grown_bytes, uint64_t own_bytes, uint64_t all
            grown_bytes / POSSIBLE_FACTOR <= own_bytes;
 }
 
+/* A small call takes as much memory for each byte as a reset stream. But an ordinary connection
+ * stops at its stream limit, so each connection that sends explains a bounded amount. */
+static bool is_beyond_a_burst(struct rpc__guard *guard, size_t excess_bytes) {
+    if (guard->burst_began_bytes == 0) {
+        guard->burst_began_bytes = excess_bytes;
+        rpc__connections_begin_burst();
+    }
+    uint64_t sent_bytes = rpc__connections_burst_bytes(SUSPICIOUS_BYTES / POSSIBLE_FACTOR);
+    return excess_bytes > SUSPICIOUS_BYTES &&
+           excess_bytes > guard->burst_began_bytes + POSSIBLE_FACTOR * sent_bytes;
+}
+
 /* Messages count as traffic too, because they may have waited in their windows for a long time. */
-static void suspect(struct rpc__guard *guard, size_t grown_bytes, uint64_t message_bytes) {
+static void suspect(struct rpc__guard *guard, size_t grown_bytes, size_t excess_bytes,
+                    uint64_t message_bytes) {
     struct rpc__debtor debtor = rpc__connections_mark();
     uint64_t all_bytes = debtor.all_received_bytes + message_bytes - guard->marked_message_bytes;
     /* The first mark only tells where the next one starts from. */
-    if (guard->is_suspicious &&
+    if (is_beyond_a_burst(guard, excess_bytes) && guard->is_suspicious &&
         rpc__guard_is_to_blame(grown_bytes, debtor.received_bytes, all_bytes))
         rpc__connection_shed(debtor.index);
     guard->is_suspicious = true;
@@ -142,7 +158,7 @@ static uint64_t message_bytes(const struct rpc__guard *guard) {
  * of calls, so for these classes only calls that delivered their message count. */
 static size_t allowance(const struct rpc__guard *guard) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
-    size_t bytes = SUSPICIOUS_BYTES + 2 * ADMISSION_CALL_BYTES * atomic_load(&server->in_flight);
+    size_t bytes = 2 * ADMISSION_CALL_BYTES * atomic_load(&server->in_flight);
     for (enum admission_class class = 0; class < (enum admission_class)ADMISSION_CLASSES; class ++)
         if (class != ADMISSION_CALLS && class != ADMISSION_SMALL_REQUESTS &&
             class != ADMISSION_BULK_REQUESTS && class != ADMISSION_SLOW_REQUESTS)
@@ -208,10 +224,14 @@ static void tick(struct rpc__guard *guard) {
     admission_note_resident(CONTAINER_OF(guard, struct rpc_server, guard)->admission, bytes);
     uint64_t messages = message_bytes(guard);
     size_t grown_bytes = rpc__guard_note(guard, bytes, messages);
+    size_t unexplained_bytes = rpc__guard_unexplained(guard, messages);
+    size_t excess_bytes = unexplained_bytes - least(unexplained_bytes, allowance(guard));
+    if (excess_bytes <= BURST_BYTES)
+        guard->burst_began_bytes = 0;
     if (grown_bytes > 0 && is_too_much(guard, bytes))
-        relieve(guard, rpc__guard_unexplained(guard, messages));
-    else if (grown_bytes > 0 && rpc__guard_unexplained(guard, messages) > allowance(guard))
-        suspect(guard, grown_bytes, messages);
+        relieve(guard, unexplained_bytes);
+    else if (grown_bytes > 0 && excess_bytes > BURST_BYTES)
+        suspect(guard, grown_bytes, excess_bytes, messages);
     else
         guard->is_suspicious = false;
     guard->ticks = grown_bytes == 0 ? guard->ticks + 1 : 0;

@@ -65,6 +65,7 @@ static struct connection {
     uint64_t received_bytes;
     uint64_t credited_bytes;
     int64_t debt_bytes;
+    uint64_t burst_bytes;
     /* Under `charge_lock`: the socket that holds memory, which may have been closed since. */
     uint64_t charged_cookie;
     struct admission_reservation memory; /* empty: no socket is charged */
@@ -361,6 +362,7 @@ static uint64_t mark(size_t index, int fd) {
         connections[index].received_bytes = 0;
         connections[index].credited_bytes = 0;
         connections[index].debt_bytes = 0;
+        connections[index].burst_bytes = 0;
     }
     uint64_t total = bytes_read_from(fd);
     uint64_t bytes = total - least(total, connections[index].received_bytes);
@@ -368,6 +370,7 @@ static uint64_t mark(size_t index, int fd) {
     uint64_t credit = explained - least(explained, connections[index].credited_bytes);
     int64_t debt = connections[index].debt_bytes + (int64_t)bytes - (int64_t)credit;
     connections[index].received_bytes += bytes;
+    connections[index].burst_bytes += bytes;
     connections[index].credited_bytes += credit;
     connections[index].debt_bytes = debt < -CREDIT_BYTES_MAX ? -CREDIT_BYTES_MAX : debt;
     return bytes;
@@ -389,6 +392,20 @@ struct rpc__debtor rpc__connections_mark(void) {
     return most;
 }
 
+void rpc__connections_begin_burst(void) {
+    size_t end = atomic_load(&connections_end);
+    for (size_t i = 0; i < end; i++)
+        connections[i].burst_bytes = 0;
+}
+
+uint64_t rpc__connections_burst_bytes(uint64_t each_bytes_max) {
+    uint64_t bytes = 0;
+    size_t end = atomic_load(&connections_end);
+    for (size_t i = 0; i < end; i++)
+        bytes += least(connections[i].burst_bytes, each_bytes_max);
+    return bytes;
+}
+
 /* Also discards the data that the socket has received, because gRPC would read all of it. */
 void rpc__connection_shed(size_t index) {
     char rest[16384];
@@ -400,6 +417,7 @@ void rpc__connection_shed(size_t index) {
     while (recv(fd, rest, sizeof rest, MSG_DONTWAIT) > 0)
         ;
     (void)mark(index, fd); /* so that the discarded data is no traffic at the next mark */
+    connections[index].burst_bytes = 0;
     close(fd);
 }
 

@@ -63,5 +63,9 @@ struct rpc__debtor {
  * Call it on the guard's thread. */
 struct rpc__debtor rpc__connections_mark(void);
 void rpc__connection_shed(size_t index);
+/* The traffic that marks have found since the burst began, up to a limit for each connection. A
+ * connection that was shed counts for nothing. Also on the guard's thread. */
+void rpc__connections_begin_burst(void);
+uint64_t rpc__connections_burst_bytes(uint64_t each_bytes_max);
 
 #endif
