@@ -18,8 +18,8 @@ def move_to_a_new_pool(release):
 
 def take_a_setting_from_a_new_map(release):
     name = f"setting-{next(serial_numbers)}"
-    release.node.kubectl(f"create configmap {name} --from-literal value=info")
-    return {"extraEnv": [{"name": "LOG_LEVEL", "valueFrom": {"configMapKeyRef": {"name": name, "key": "value"}}}]}
+    release.node.kubectl(f"create configmap {name} --from-literal value=on")
+    return {"extraEnv": [{"name": "LEASE_READS", "valueFrom": {"configMapKeyRef": {"name": name, "key": "value"}}}]}
 
 
 # Each of the next three breaks a pod, and returns the values and the commands that repair it.
@@ -36,7 +36,7 @@ def crashing(release, ordinal):
     name = release.values["extraEnv"][0]["valueFrom"]["configMapKeyRef"]["name"]
     release.node.kubectl(f"patch configmap {name} --patch 'data: {{value: wrong}}'")
     release.node.kubectl(f"delete pod phalanx-{ordinal}")
-    release.wait_for_log(ordinal, "LOG_LEVEL")
+    release.wait_for_log(ordinal, "LEASE_READS")
     return take_a_setting_from_a_new_map(release), documented("Repair a pod")
 
 
