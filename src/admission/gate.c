@@ -187,12 +187,14 @@ static struct admission_ticket *find_next(const struct admission_gate *gate) {
     return NULL;
 }
 
-/* The prediction may have changed while a ticket waited; it then enters again. */
+/* The prediction may have changed while a ticket waited; it then enters again. It never returns to
+ * the new lane, or two clients that share a slot would be demoted in turn, without end. */
 struct admission_ticket *admission_gate_next(struct admission_gate *gate) {
     struct admission_ticket *ticket;
     while ((ticket = find_next(gate)) != NULL) {
         vacate(gate, ticket);
-        if (choose_lane(gate, ticket) == ticket->lane) {
+        enum admission_lane lane = choose_lane(gate, ticket);
+        if (lane == ticket->lane || lane == ADMISSION_LANE_NEW) {
             admit(gate, ticket);
             break;
         }

@@ -118,6 +118,24 @@ static void a_late_sender_leaves_the_small_class(void **state) {
     assert_int_equal(enter(WRITER, ADMISSION_SIZE_UNKNOWN)->memory.class, ADMISSION_BULK_REQUESTS);
 }
 
+static void a_waiting_ticket_keeps_its_lane_if_others_displace_its_prediction(void **state) {
+    (void)state;
+    given_a_message(WRITER, MIB);
+    struct admission_ticket *blocker = enter(OTHER_WRITER, 5 * MIB);
+    struct admission_ticket *waiting = enter(WRITER, ADMISSION_SIZE_UNKNOWN);
+    for (uint32_t method = 0; method < UINT16_MAX; method++) {
+        struct admission_ticket other = {
+            .memory = {.admission = admission, .entry.client = BYSTANDER},
+            .method = method,
+        };
+        admission_gate_arrive(&gate, &other, 100);
+    }
+    admission_gate_leave(&gate, blocker);
+    assert_ptr_equal(admission_gate_next(&gate), waiting);
+    assert_int_equal(waiting->lane, ADMISSION_LANE_BULK);
+    assert_int_equal(enter(WRITER, ADMISSION_SIZE_UNKNOWN)->lane, ADMISSION_LANE_NEW);
+}
+
 /* Tickets enter, arrive and leave in any order. None may wait at an empty gate. */
 static void random_traffic_drains(void **state) {
     (void)state;
@@ -248,6 +266,7 @@ int main(void) {
         TEST(the_gate_narrows_for_bulk_messages_only_while_memory_is_low),
         TEST(an_arrived_request_steps_aside_only_into_free_memory_unless_it_is_tiny),
         TEST(a_late_sender_leaves_the_small_class),
+        TEST(a_waiting_ticket_keeps_its_lane_if_others_displace_its_prediction),
         TEST(random_traffic_drains),
         TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),
         TEST(low_memory_refuses_the_newest_requests_of_the_busiest_client),
