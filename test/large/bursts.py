@@ -47,6 +47,7 @@ BURSTS = (
     Burst("small_puts", "-requests=30000 -connections=16 -bytes=100", (LARGE,)),
     Burst("many_puts", "-requests=2000 -bytes=300000", (*SIZES, TLS), fits_from_mb=1024),
     Burst("spread_puts", "-requests=2000 -connections=100 -bytes=300000", (SMALL, MEDIUM), fits_from_mb=1024),
+    Burst("crowd_of_puts", "-requests=400 -connections=400 -bytes=300000 -mbit=20", ((512, 1, "direct"),)),
     Burst("slow_puts", f"-requests=60 -connections=60 -bytes={MB} -mbit=1", (*SIZES, TLS)),
     Burst("slow_puts_after_small", f"-requests=60 -connections=60 -bytes={MB} -mbit=1 -warm", (SMALL, MEDIUM),
           fits_from_mb=512),
