@@ -275,12 +275,6 @@ void replica__state_stored(struct replica *r, const struct kv_meta *meta) {
     r->freed_revision = swept_revision(meta);
 }
 
-/* The client of a compaction or a defragmentation asks for the new size next. */
-static void publish_size(struct replica *r) {
-    r->published_ms = 0;
-    replica__publish(r);
-}
-
 void replica__flush_done(struct replica *r, struct replica_flush *flush) {
     r->state_has_room = flush->has_room;
     replica__state_measured(r, flush->room);
@@ -309,10 +303,7 @@ void replica__flush_done(struct replica *r, struct replica_flush *flush) {
     kv_machine_grow(r->machine, flush->growth_bytes);
     r->is_flushing = false;
     r->has_freed_pages = has_records;
-    bool was_awaited = is_awaited(r, &meta);
     replica__state_stored(r, &meta);
-    if (was_awaited)
-        publish_size(r);
     replica__snapshots_serve(r);
 }
 
@@ -321,7 +312,7 @@ void replica_rebase(struct replica *r, struct kv_base base, uint64_t file_bytes,
     kv_machine_rebase(r->machine, base);
     replica__state_measured(r, room);
     r->status.state_file_bytes = file_bytes;
-    publish_size(r);
+    replica__publish_size(r);
 }
 
 /* A defragmentation repeats its request more often than this. */

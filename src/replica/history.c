@@ -61,6 +61,12 @@ static bool is_caught_up(struct replica *r, const struct replica_catch_up *catch
            catch_up->cluster_id != r->config.identity.cluster_id;
 }
 
+static void end_catch_up(struct replica *r, struct replica_catch_up *catch_up) {
+    if (catch_up->physical_revision != 0)
+        replica__publish_size(r);
+    r->ports->caught_up(r->ports->context, catch_up);
+}
+
 /* The leader has applied the entry, so it is committed, and this node need not wait until the
  * leader says so once more. */
 void replica__catch_up(struct replica *r, struct replica_catch_up *catch_up) {
@@ -68,7 +74,7 @@ void replica__catch_up(struct replica *r, struct replica_catch_up *catch_up) {
     event.committed.index = catch_up->index;
     event.committed.term = catch_up->term;
     if (is_caught_up(r, catch_up)) {
-        r->ports->caught_up(r->ports->context, catch_up);
+        end_catch_up(r, catch_up);
         return;
     }
     CHECK(replica__step(r, &event) == STATUS_OK);
@@ -84,7 +90,7 @@ static void answer_catch_ups(struct replica *r) {
         struct replica_catch_up *next = TAILQ_NEXT(catch_up, link);
         if (is_caught_up(r, catch_up) || catch_up->deadline_ms <= r->now_ms) {
             TAILQ_REMOVE(&r->catch_ups, catch_up, link);
-            r->ports->caught_up(r->ports->context, catch_up);
+            end_catch_up(r, catch_up);
         } else if (catch_up->deadline_ms < r->earliest_deadline_ms) {
             r->earliest_deadline_ms = catch_up->deadline_ms;
         }

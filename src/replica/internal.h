@@ -363,5 +363,6 @@ void replica__installed(struct replica *r, struct replica_install *install);
 
 /* publish_status.c */
 void replica__publish(struct replica *r);
+void replica__publish_size(struct replica *r);
 
 #endif

@@ -25,6 +25,7 @@ void replica__compactions_answer(struct replica *r) {
                                                  .index = meta->applied_index,
                                                  .cluster_id = r->config.identity.cluster_id};
             TAILQ_REMOVE(&r->compactions, request, link);
+            replica__publish_size(r);
             r->ports->reply(r->ports->context, request, &response);
         }
         request = next;

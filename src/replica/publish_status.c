@@ -101,6 +101,12 @@ void replica__publish(struct replica *r) {
     r->ports->publish(r->ports->context, &r->status);
 }
 
+/* The client of a compaction or a defragmentation asks for the new size next. */
+void replica__publish_size(struct replica *r) {
+    r->published_ms = 0;
+    replica__publish(r);
+}
+
 /* ---- For status pages and tools -------------------------------------------------------------- */
 
 const struct raft_configuration *replica_configuration(const struct replica *r) {

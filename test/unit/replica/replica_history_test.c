@@ -263,6 +263,35 @@ static void another_cluster_says_nothing_about_this_log(void **state) {
     world_free(w);
 }
 
+static void expect_a_current_status_after_a_physical_compaction(bool flushes_first) {
+    struct world *w = given_a_leader();
+    struct replica_snapshot backup = {.event.kind = REPLICA_SNAPSHOT};
+    struct world_catch_up waiting;
+    put(w, "a");
+    put(w, "a");
+    compact(w, 3);
+    if (flushes_first) {
+        STAILQ_INSERT_TAIL(&w->event_queue, &backup.event, link);
+        world_settle(w);
+    }
+    world_catch_up(w, &waiting, w->last_index, w->hard.term);
+    waiting.catch_up.physical_revision = 3;
+    world_settle(w);
+    assert_true(waiting.is_back);
+    assert_int_equal(waiting.flushed_index, w->last_index);
+    world_free(w);
+}
+
+static void the_status_shows_a_flush_that_a_physical_compaction_waited_for(void **state) {
+    (void)state;
+    expect_a_current_status_after_a_physical_compaction(false);
+}
+
+static void the_status_shows_a_flush_that_came_before_the_leaders_response(void **state) {
+    (void)state;
+    expect_a_current_status_after_a_physical_compaction(true);
+}
+
 static void confirm_read(struct world *w, raft_index index) {
     world_settle(w);
     world_answer_read(w, index);
@@ -330,6 +359,8 @@ int main(void) {
         cmocka_unit_test(an_answer_waits_until_its_write_is_applied),
         cmocka_unit_test(it_does_not_wait_longer_than_its_client),
         cmocka_unit_test(another_cluster_says_nothing_about_this_log),
+        cmocka_unit_test(the_status_shows_a_flush_that_a_physical_compaction_waited_for),
+        cmocka_unit_test(the_status_shows_a_flush_that_came_before_the_leaders_response),
         cmocka_unit_test(after_a_crash_watches_and_backups_wait_for_the_replay),
         cmocka_unit_test(a_node_that_has_joined_gives_a_backup_without_a_quorum),
         cmocka_unit_test(stale_reads_are_not_older_than_a_forwarded_read),

@@ -128,8 +128,10 @@ static void history(void *context, struct replica_history *history) {
 }
 
 static void caught_up(void *context, struct replica_catch_up *catch_up) {
-    (void)context;
-    ((struct world_catch_up *)catch_up)->is_back = true;
+    const struct world *w = context;
+    struct world_catch_up *waiting = (struct world_catch_up *)catch_up;
+    waiting->is_back = true;
+    waiting->flushed_index = w->status.flushed_index;
 }
 
 static void snapshot(void *context, struct replica_snapshot *unused) {

@@ -32,6 +32,7 @@ struct world_watcher {
 struct world_catch_up {
     struct replica_catch_up catch_up; /* first field */
     bool is_back;
+    raft_index flushed_index; /* in the published status, when it came back */
 };
 
 struct world_entry {
