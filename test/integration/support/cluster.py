@@ -23,13 +23,22 @@ STEADY = {"TICK_MS": 100, "ELECTION": 50}
 
 
 class Port:
-    """Nobody else gets it: bound here as well, but not listening."""
+    """Nobody else gets it: bound here as well, but not listening.
+
+    Recent numbers are not reused, because tests name directories and clusters after it."""
+
+    _recent = collections.deque(maxlen=1000)
 
     def __init__(self):
-        self._socket = socket.socket()
-        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        self._socket.bind(("127.0.0.1", 0))
-        self.number = self._socket.getsockname()[1]
+        while True:
+            self._socket = socket.socket()
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            self._socket.bind(("127.0.0.1", 0))
+            self.number = self._socket.getsockname()[1]
+            if self.number not in self._recent:
+                break
+            self.end()
+        self._recent.append(self.number)
 
     def end(self):
         self._socket.close()
