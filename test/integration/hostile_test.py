@@ -4,7 +4,6 @@ within two seconds, and gives the memory back."""
 import contextlib
 import http.client
 import selectors
-import signal
 import socket
 import time
 
@@ -331,10 +330,10 @@ def small_calls_on_many_connections_are_no_rapid_resets(story):
         connection.settimeout(patient(60))
         connection.sendall(HELLO + frame(WINDOW_UPDATE, payload=(1 << 20).to_bytes(4, "big")))
         connection.recv(1, socket.MSG_PEEK)
-    victim.server.process.send_signal(signal.SIGSTOP)
+    victim.server.pause()
     for connection in connections:
         connection.sendall(frame(SETTINGS, ACK) + calls)
-    victim.server.process.send_signal(signal.SIGCONT)
+    victim.server.resume()
     for connection in connections:
         responses = 0
         with connection.makefile("rb") as frames:
