@@ -12,6 +12,7 @@
 #include "os/cpu_timer.h"
 #include "rpc/server/call.h"
 #include "rpc/transport/connections.h"
+#include "rpc/transport/debts.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
-/* The connections that were accepted, by descriptor: who has the most data stuck in gRPC, and who
- * was silent the longest. One of the two is closed when memory or descriptors run short.
+/* The connections that were accepted, by descriptor. Those that were silent the longest are closed
+ * when memory or descriptors run short.
  *
  * A new descriptor is the lowest number that is free. So the number of a connection that is just
  * accepted tells how many descriptors are open, without counting them: clients have the numbers
@@ -47,9 +47,6 @@
 #define TRAFFIC_FACTOR 2
 #define TRAFFIC_BYTES_PER_MESSAGE 1024
 
-/* Limit on the unused traffic allowance of earlier messages. It covers one request in flight. */
-#define CREDIT_BYTES_MAX ((int64_t)REQUEST_BYTES_MAX)
-
 /* By descriptor. A cookie names a socket for ever, so that a descriptor used again is noticed. */
 static struct connection {
     _Atomic uint64_t cookie;          /* 0: none was accepted, or it is being closed */
@@ -60,12 +57,6 @@ static struct connection {
     atomic_bool is_aliased; /* messages count for a newer connection from the same address */
     /* By admission_direction: the socket's total at its last progress, and when that was. */
     _Atomic uint64_t progress_bytes[2], progress_at_ms[2];
-    /* Guard thread only: the socket at the last mark, its traffic and allowance, and its debt. */
-    uint64_t marked_cookie;
-    uint64_t received_bytes;
-    uint64_t credited_bytes;
-    int64_t debt_bytes;
-    uint64_t burst_bytes;
     /* Under `charge_lock`: the socket that holds memory, which may have been closed since. */
     uint64_t charged_cookie;
     struct admission_reservation memory; /* empty: no socket is charged */
@@ -327,7 +318,7 @@ uint64_t rpc__connection_progress_at_ms(admission_client client, enum admission_
     return info.tcpi_bytes_received > 0 ? connection->progress_at_ms[direction] : NODE_UNKNOWN;
 }
 
-/* ---- Who has the most data stuck in gRPC ----------------------------------------------------- */
+/* ---- Traffic --------------------------------------------------------------------------------- */
 
 void rpc__connection_delivered(admission_client client, size_t bytes) {
     atomic_fetch_add_explicit(&connections[admission_account(client)].explained_bytes,
@@ -354,71 +345,39 @@ static uint64_t bytes_read_from(int fd) {
     return arrived_bytes - least(arrived_bytes, (uint64_t)unread_bytes);
 }
 
-/* Updates the debt of a connection, and returns what was read from it since the last mark. */
-static uint64_t mark(size_t index, int fd) {
-    uint64_t cookie = cookie_of(fd);
-    if (connections[index].marked_cookie != cookie) {
-        connections[index].marked_cookie = cookie;
-        connections[index].received_bytes = 0;
-        connections[index].credited_bytes = 0;
-        connections[index].debt_bytes = 0;
-        connections[index].burst_bytes = 0;
-    }
-    uint64_t total = bytes_read_from(fd);
-    uint64_t bytes = total - least(total, connections[index].received_bytes);
-    uint64_t explained = atomic_load(&connections[index].explained_bytes);
-    uint64_t credit = explained - least(explained, connections[index].credited_bytes);
-    int64_t debt = connections[index].debt_bytes + (int64_t)bytes - (int64_t)credit;
-    connections[index].received_bytes += bytes;
-    connections[index].burst_bytes += bytes;
-    connections[index].credited_bytes += credit;
-    connections[index].debt_bytes = debt < -CREDIT_BYTES_MAX ? -CREDIT_BYTES_MAX : debt;
-    return bytes;
+static struct rpc__traffic traffic_of(size_t index, int fd) {
+    struct rpc__traffic traffic = {.cookie = cookie_of(fd), .read_bytes = bytes_read_from(fd)};
+    traffic.explained_bytes = atomic_load(&connections[index].explained_bytes);
+    return traffic;
 }
 
-struct rpc__debtor rpc__connections_mark(void) {
-    struct rpc__debtor most = {0};
-    size_t end = atomic_load(&connections_end);
-    for (size_t i = 0; i < end; i++) {
-        int fd = atomic_load(&connections[i].is_aliased) ? -1 : connection_open(i);
-        if (fd < 0)
-            continue;
-        uint64_t bytes = atomic_load(&links_by_port[remote_port(fd)]) > 0 ? 0 : mark(i, fd);
-        close(fd);
-        uint64_t all_bytes = most.all_received_bytes += bytes;
-        if (bytes > 0 && connections[i].debt_bytes > (int64_t)most.debt_bytes)
-            most = (struct rpc__debtor){i, (uint64_t)connections[i].debt_bytes, bytes, all_bytes};
-    }
-    return most;
+size_t rpc__connections_end(void) {
+    return atomic_load(&connections_end);
 }
 
-void rpc__connections_begin_burst(void) {
-    size_t end = atomic_load(&connections_end);
-    for (size_t i = 0; i < end; i++)
-        connections[i].burst_bytes = 0;
+bool rpc__connection_traffic(size_t index, struct rpc__traffic *ret_traffic) {
+    int fd = atomic_load(&connections[index].is_aliased) ? -1 : connection_open(index);
+    if (fd < 0)
+        return false;
+    bool is_client = atomic_load(&links_by_port[remote_port(fd)]) == 0;
+    if (is_client)
+        *ret_traffic = traffic_of(index, fd);
+    close(fd);
+    return is_client;
 }
 
-uint64_t rpc__connections_burst_bytes(uint64_t each_bytes_max) {
-    uint64_t bytes = 0;
-    size_t end = atomic_load(&connections_end);
-    for (size_t i = 0; i < end; i++)
-        bytes += least(connections[i].burst_bytes, each_bytes_max);
-    return bytes;
-}
-
-/* Also discards the data that the socket has received, because gRPC would read all of it. */
-void rpc__connection_shed(size_t index) {
+bool rpc__connection_discard(size_t index, struct rpc__traffic *ret_traffic) {
     char rest[16384];
     int fd = connection_open(index);
     if (fd < 0)
-        return;
+        return false;
     log_every(1000, LOG_LEVEL_WARN, "closed a connection that used too much memory");
     shutdown(fd, SHUT_RDWR);
     while (recv(fd, rest, sizeof rest, MSG_DONTWAIT) > 0)
         ;
-    (void)mark(index, fd); /* so that the discarded data is no traffic at the next mark */
-    connections[index].burst_bytes = 0;
+    *ret_traffic = traffic_of(index, fd);
     close(fd);
+    return true;
 }
 
 void rpc__connections_closed(void) {

@@ -53,19 +53,17 @@ bool rpc__connection_is_open(struct rpc__socket socket);
 /* Shuts the socket down; its reader closes the descriptor. False: it was already closed. */
 bool rpc__connection_end(struct rpc__socket socket);
 
-struct rpc__debtor {
-    size_t index;
-    uint64_t debt_bytes;         /* sent beyond its delivered messages; 0: there is no debtor */
-    uint64_t received_bytes;     /* since the last mark */
-    uint64_t all_received_bytes; /* sent by all clients since the last mark */
+/* Totals since a connection was accepted. */
+struct rpc__traffic {
+    uint64_t cookie;
+    uint64_t read_bytes;      /* by this process */
+    uint64_t explained_bytes; /* by its delivered messages */
 };
-/* Returns the client with the highest debt among those that have sent data since the last call.
- * Call it on the guard's thread. */
-struct rpc__debtor rpc__connections_mark(void);
-void rpc__connection_shed(size_t index);
-/* The traffic that marks have found since the burst began, up to a limit for each connection. A
- * connection that was shed counts for nothing. Also on the guard's thread. */
-void rpc__connections_begin_burst(void);
-uint64_t rpc__connections_burst_bytes(uint64_t each_bytes_max);
+size_t rpc__connections_end(void); /* above the highest descriptor ever accepted */
+/* False: the connection is closed, carries a peer link, or cannot be told from another one. */
+MUST_USE bool rpc__connection_traffic(size_t index, struct rpc__traffic *ret_traffic);
+/* Closes a connection for its memory use, and discards its received data, because gRPC would read
+ * all of it. False: it was already closed. */
+MUST_USE bool rpc__connection_discard(size_t index, struct rpc__traffic *ret_traffic);
 
 #endif

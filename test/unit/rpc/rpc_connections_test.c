@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "rpc/transport/connections.h"
+#include "rpc/transport/debts.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>

@@ -1,0 +1,22 @@
+/* Finds the connection with the most data stuck in gRPC. For the memory guard's thread only. */
+#ifndef PHALANX_RPC_TRANSPORT_DEBTS_H
+#define PHALANX_RPC_TRANSPORT_DEBTS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct rpc__debtor {
+    size_t index;
+    uint64_t debt_bytes;         /* sent beyond its delivered messages; 0: there is no debtor */
+    uint64_t received_bytes;     /* since the last mark */
+    uint64_t all_received_bytes; /* sent by all clients since the last mark */
+};
+/* Returns the client with the highest debt among those that have sent data since the last call. */
+struct rpc__debtor rpc__connections_mark(void);
+void rpc__connection_shed(size_t index);
+/* The traffic that marks have found since the burst began, up to a limit for each connection. A
+ * connection that was shed counts for nothing. */
+void rpc__connections_begin_burst(void);
+uint64_t rpc__connections_burst_bytes(uint64_t each_bytes_max);
+
+#endif
