@@ -40,8 +40,8 @@
  * thousand calls that gRPC has received but not yet delivered. */
 #define SUSPICIOUS_BYTES (128 * MIB)
 
-/* Growth from which the guard records what each connection sends. */
-#define BURST_BYTES (16 * MIB)
+/* Growth from which a surge begins: the guard then records what each connection sends. */
+#define SURGE_BYTES (16 * MIB)
 
 /* A message is kept so many times at most: by gRPC, for the log, in the memtable, and while that is
  * flushed. When the disk is slow, most of it comes long after the message itself. */
@@ -90,14 +90,10 @@ bool rpc__guard_is_to_blame(size_t grown_bytes, uint64_t own_bytes, uint64_t all
 
 /* A small call takes as much memory for each byte as a reset stream. But an ordinary connection
  * stops at its stream limit, so each connection that sends explains a bounded amount. */
-static bool is_beyond_a_burst(struct rpc__guard *guard, size_t excess_bytes) {
-    if (guard->burst_began_bytes == 0) {
-        guard->burst_began_bytes = excess_bytes;
-        rpc__connections_begin_burst();
-    }
-    uint64_t sent_bytes = rpc__connections_burst_bytes(SUSPICIOUS_BYTES / POSSIBLE_FACTOR);
+static bool is_beyond_a_surge(const struct rpc__guard *guard, size_t excess_bytes) {
+    uint64_t sent_bytes = rpc__connections_surge_bytes(SUSPICIOUS_BYTES / POSSIBLE_FACTOR);
     return excess_bytes > SUSPICIOUS_BYTES &&
-           excess_bytes > guard->burst_began_bytes + POSSIBLE_FACTOR * sent_bytes;
+           excess_bytes > guard->surge_began_bytes + POSSIBLE_FACTOR * sent_bytes;
 }
 
 /* Messages count as traffic too, because they may have waited in their windows for a long time. */
@@ -105,8 +101,12 @@ static void suspect(struct rpc__guard *guard, size_t grown_bytes, size_t excess_
                     uint64_t message_bytes) {
     struct rpc__debtor debtor = rpc__connections_mark();
     uint64_t all_bytes = debtor.all_received_bytes + message_bytes - guard->marked_message_bytes;
+    if (guard->surge_began_bytes == 0) {
+        guard->surge_began_bytes = excess_bytes;
+        rpc__connections_begin_surge();
+    }
     /* The first mark only tells where the next one starts from. */
-    if (is_beyond_a_burst(guard, excess_bytes) && guard->is_suspicious &&
+    if (guard->is_suspicious && is_beyond_a_surge(guard, excess_bytes) &&
         rpc__guard_is_to_blame(grown_bytes, debtor.received_bytes, all_bytes))
         rpc__connection_shed(debtor.index);
     guard->is_suspicious = true;
@@ -227,11 +227,11 @@ static void tick(struct rpc__guard *guard) {
     size_t grown_bytes = rpc__guard_note(guard, bytes, messages);
     size_t unexplained_bytes = rpc__guard_unexplained(guard, messages);
     size_t excess_bytes = unexplained_bytes - least(unexplained_bytes, allowance(guard));
-    if (excess_bytes <= BURST_BYTES)
-        guard->burst_began_bytes = 0;
+    if (excess_bytes <= SURGE_BYTES)
+        guard->surge_began_bytes = 0;
     if (grown_bytes > 0 && is_too_much(guard, bytes))
         relieve(guard, unexplained_bytes);
-    else if (grown_bytes > 0 && excess_bytes > BURST_BYTES)
+    else if (grown_bytes > 0 && excess_bytes > SURGE_BYTES)
         suspect(guard, grown_bytes, excess_bytes, messages);
     else
         guard->is_suspicious = false;

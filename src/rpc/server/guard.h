@@ -28,7 +28,7 @@ struct rpc__guard {
     unsigned ticks;     /* without growth */
     bool is_suspicious; /* the last tick marked what the connections had received */
     uint64_t marked_message_bytes;
-    size_t burst_began_bytes; /* growth beyond the ledger at the first mark; 0: there is no burst */
+    size_t surge_began_bytes; /* growth beyond the ledger at the first mark; 0: there is no surge */
 };
 
 /* The guard runs for as long as the server serves requests. */

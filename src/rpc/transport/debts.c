@@ -10,7 +10,7 @@
 static struct account {
     struct rpc__traffic marked;
     int64_t debt_bytes;
-    uint64_t burst_bytes;
+    uint64_t surge_bytes;
 } accounts[OPEN_FILES_MAX];
 
 /* Updates the debt of a connection, and returns what was read from it since the last mark. */
@@ -23,7 +23,7 @@ static uint64_t mark(struct account *account, struct rpc__traffic now) {
     int64_t debt = account->debt_bytes + (int64_t)bytes - (int64_t)credit;
     marked->read_bytes += bytes;
     marked->explained_bytes += credit;
-    account->burst_bytes += bytes;
+    account->surge_bytes += bytes;
     account->debt_bytes = debt < -CREDIT_BYTES_MAX ? -CREDIT_BYTES_MAX : debt;
     return bytes;
 }
@@ -43,17 +43,17 @@ struct rpc__debtor rpc__connections_mark(void) {
     return most;
 }
 
-void rpc__connections_begin_burst(void) {
+void rpc__connections_begin_surge(void) {
     size_t end = rpc__connections_end();
     for (size_t i = 0; i < end; i++)
-        accounts[i].burst_bytes = 0;
+        accounts[i].surge_bytes = 0;
 }
 
-uint64_t rpc__connections_burst_bytes(uint64_t each_bytes_max) {
+uint64_t rpc__connections_surge_bytes(uint64_t each_bytes_max) {
     uint64_t bytes = 0;
     size_t end = rpc__connections_end();
     for (size_t i = 0; i < end; i++)
-        bytes += least(accounts[i].burst_bytes, each_bytes_max);
+        bytes += least(accounts[i].surge_bytes, each_bytes_max);
     return bytes;
 }
 
@@ -62,5 +62,5 @@ void rpc__connection_shed(size_t index) {
     if (!rpc__connection_discard(index, &traffic))
         return;
     (void)mark(&accounts[index], traffic); /* so that the discarded data does not count later */
-    accounts[index].burst_bytes = 0;
+    accounts[index].surge_bytes = 0;
 }

@@ -14,9 +14,9 @@ struct rpc__debtor {
 /* Returns the client with the highest debt among those that have sent data since the last call. */
 struct rpc__debtor rpc__connections_mark(void);
 void rpc__connection_shed(size_t index);
-/* The traffic that marks have found since the burst began, up to a limit for each connection. A
+/* The traffic that marks have found since the surge began, up to a limit for each connection. A
  * connection that was shed counts for nothing. */
-void rpc__connections_begin_burst(void);
-uint64_t rpc__connections_burst_bytes(uint64_t each_bytes_max);
+void rpc__connections_begin_surge(void);
+uint64_t rpc__connections_surge_bytes(uint64_t each_bytes_max);
 
 #endif

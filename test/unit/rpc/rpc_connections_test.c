@@ -111,19 +111,19 @@ static void discarded_data_does_not_hide_the_next_debtor(void **state) {
     assert_int_equal(debtor.all_received_bytes, 1000);
 }
 
-static void a_burst_counts_recent_traffic_up_to_a_limit_for_each_connection(void **state) {
+static void a_surge_counts_recent_traffic_up_to_a_limit_for_each_connection(void **state) {
     (void)state;
     int quiet = given_a_connection_with_unread_data();
     int busy = given_a_connection_with_unread_data();
     assert_int_equal(recv(quiet, unread, 1000, 0), 1000);
     (void)rpc__connections_mark();
-    rpc__connections_begin_burst();
+    rpc__connections_begin_surge();
     assert_int_equal(recv(quiet, unread, 10, 0), 10);
     assert_int_equal(recv(busy, unread, 2000, 0), 2000);
     (void)rpc__connections_mark();
-    assert_int_equal(rpc__connections_burst_bytes(1500), 1510);
+    assert_int_equal(rpc__connections_surge_bytes(1500), 1510);
     rpc__connection_shed((size_t)busy);
-    assert_int_equal(rpc__connections_burst_bytes(1500), 10);
+    assert_int_equal(rpc__connections_surge_bytes(1500), 10);
 }
 
 static void a_delivered_message_accounts_for_its_traffic_once(void **state) {
@@ -149,7 +149,7 @@ int main(void) {
         cmocka_unit_test(a_hello_names_a_connection_only_if_no_other_has_sent_it),
         cmocka_unit_test(traffic_counts_when_it_is_read_and_not_when_it_arrives),
         cmocka_unit_test(discarded_data_does_not_hide_the_next_debtor),
-        cmocka_unit_test(a_burst_counts_recent_traffic_up_to_a_limit_for_each_connection),
+        cmocka_unit_test(a_surge_counts_recent_traffic_up_to_a_limit_for_each_connection),
         cmocka_unit_test(a_delivered_message_accounts_for_its_traffic_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
