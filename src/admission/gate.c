@@ -187,6 +187,26 @@ static struct admission_ticket *find_next(const struct admission_gate *gate) {
     return NULL;
 }
 
+static bool may_overtake(struct admission_gate *gate, const struct admission_ticket *ticket) {
+    const struct admission_prediction *prediction = slot_of(gate, ticket);
+    return ticket->message_bytes != ADMISSION_SIZE_UNKNOWN ||
+           (is_about(prediction, ticket) && prediction->is_fast);
+}
+
+static struct admission_ticket *admit_past_slow_senders(struct admission_gate *gate) {
+    if (!gate->has_slow_senders || !has_small_room(gate, ADMISSION_LANE_NEW))
+        return NULL;
+    struct admission_entry *oldest = admission_queue_first(&gate->lanes[ADMISSION_LANE_BULK]);
+    while (oldest != NULL && !may_overtake(gate, ticket_of(oldest)))
+        oldest = admission_queue_next(oldest);
+    if (oldest == NULL)
+        return NULL;
+    struct admission_ticket *ticket = ticket_of(oldest);
+    vacate(gate, ticket);
+    take(gate, ticket, ADMISSION_SMALL_REQUESTS);
+    return ticket;
+}
+
 /* The prediction may have changed while a ticket waited; it then enters again. It never returns to
  * the new lane, or two clients that share a slot would be demoted in turn, without end. */
 struct admission_ticket *admission_gate_next(struct admission_gate *gate) {
@@ -201,12 +221,13 @@ struct admission_ticket *admission_gate_next(struct admission_gate *gate) {
         if (admission_gate_enter(gate, ticket))
             break;
     }
-    return ticket;
+    return ticket != NULL ? ticket : admit_past_slow_senders(gate);
 }
 
 void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket *ticket,
                            size_t bytes) {
     struct admission_prediction *prediction = prediction_of(gate, ticket);
+    prediction->is_fast = !ticket->has_arrived_late;
     ticket->message_bytes = bytes;
     ticket->lane = lane_of_size(bytes);
     if (ticket->lane == ADMISSION_LANE_BULK)
@@ -227,6 +248,7 @@ void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket 
 void admission_gate_demote(struct admission_gate *gate, struct admission_ticket *ticket) {
     CHECK(ticket->place == ADMISSION_ADMITTED);
     struct admission_prediction *prediction = prediction_of(gate, ticket);
+    prediction->is_fast = false;
     if (prediction->doubt == 0)
         prediction->doubt = 1;
     admission_gate_leave(gate, ticket);

@@ -9,6 +9,9 @@
  *   new      no prediction yet: uses half of the small class, or alternates with the bulk lane
  *   bulk     uses the class of bulk requests only
  *
+ * While slow senders hold the bulk class, messages that are complete or come from a fast client
+ * overtake the rest of the bulk lane. They use what the new lane leaves of its half.
+ *
  * Within a lane, clients take turns. Each thread that receives has a gate of its own, and only that
  * thread may use it, except for admission_gate_step_aside(). A gate always gets its equal part of a
  * class, and more while some is free. */
@@ -45,6 +48,7 @@ struct admission_ticket {
     bool is_refusable;    /* while it waits, its message may fill an uncharged window */
     size_t message_bytes; /* or ADMISSION_SIZE_UNKNOWN */
 
+    bool has_arrived_late; /* the owner sets this before admission_gate_arrive() */
     enum admission_place place;
     enum admission_lane lane;
 };
@@ -53,6 +57,7 @@ struct admission_prediction {
     admission_client client;
     uint16_t method;
     uint8_t doubt; /* small messages that must still come before the next counts as small */
+    bool is_fast;  /* its last message arrived in time, and none has been demoted since */
     bool is_set;
 };
 
@@ -63,6 +68,7 @@ struct admission_gate {
     atomic_size_t held_bytes[ADMISSION_CLASSES];
     size_t refusable_count; /* among the waiting tickets */
     bool is_bulks_turn;     /* the bulk lane goes before the new lane */
+    bool has_slow_senders;  /* in the bulk class; the owner keeps this current */
     struct admission_queue lanes[ADMISSION_LANES];
     struct admission_prediction predictions[ADMISSION_PREDICTIONS];
 };

@@ -117,6 +117,18 @@ def slow_senders_are_served_and_only_one_below_the_minimal_rate_is_refused(story
 
 
 @test
+def a_fast_client_passes_slow_senders_also_after_a_large_put(story):
+    server = story.server(MEMORY_MB=64).start()
+    slow, client = SlowLink(story, server, 30_000), server.client()
+    client.put("large", bytes(100_000))
+    uploads = [begin(slow.client(), "Put", key=b"slow", value=VALUE) for _ in range(24)]
+    wait_until(lambda: admission(server, "used_bytes", "waiting_requests") > 4 << 20, 20, "the slow senders")
+    for value in b"small", bytes(100_000), b"small":
+        expect_served([begin(client, "Put", key=b"fast", value=value)])
+        expect(not any(upload.done() for upload in uploads), "a put waited for the slow ones, or displaced one")
+
+
+@test
 def a_slow_reader_keeps_its_list_while_another_waits(story):
     server = story.server(MEMORY_MB=64).start()
     for number in range(20):

@@ -138,6 +138,7 @@ static void enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
 
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes) {
     receipt->ticket.is_refusable = false;
+    receipt->ticket.has_arrived_late = receipt->ticks >= LATE_BULK_TICKS;
     admission_gate_arrive(&queue->receipts.gate, &receipt->ticket, bytes);
     admit_later(queue);
 }
@@ -206,6 +207,7 @@ static void age(struct rpc__queue *queue, struct rpc__receipt *receipt) {
         else
             refuse(queue, receipt, STALLED);
     } else if (ticket->place == ADMISSION_ADMITTED) {
+        queue->receipts.gate.has_slow_senders |= ticket->memory.class == ADMISSION_BULK_REQUESTS;
         admission_gate_step_aside(&queue->receipts.gate, ticket);
     } else if (ticket->is_refusable && admission_is_memory_low(admission) &&
                !admission_has_room(admission, ADMISSION_SLOW_REQUESTS, 0)) {
@@ -218,6 +220,7 @@ static void on_tick(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, receipts.tick);
     bool has_waiting = admission_gate_has_waiting(&queue->receipts.gate);
     struct rpc__receipt *next = LIST_FIRST(&queue->receipts.timed);
+    queue->receipts.gate.has_slow_senders = false;
     while (next != NULL) {
         struct rpc__receipt *receipt = next;
         next = LIST_NEXT(receipt, link);

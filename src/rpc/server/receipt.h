@@ -45,7 +45,7 @@ void rpc__receipt_set_timed(struct rpc__queue *queue, struct rpc__receipt *recei
 void rpc__receipt_enter_stream(struct rpc__queue *queue, struct rpc__receipt *receipt,
                                const struct rpc__route *route, admission_client client,
                                size_t bytes);
-/* The message is here. */
+/* The message is here. Call this before the timing stops. */
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes);
 /* Releases the receipt's memory, or cancels its wait. May be repeated. */
 void rpc__receipt_leave(struct rpc__queue *queue, struct rpc__receipt *receipt);

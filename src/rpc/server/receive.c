@@ -30,8 +30,8 @@ static void on_message(struct rpc__event *event, bool is_ok) {
     if (is_given_up)
         return;
     call->message_bytes = call->payload != NULL ? grpc_byte_buffer_length(call->payload) : 0;
-    rpc__receipt_set_timed(call->queue, &call->receipt, false);
     rpc__receipt_arrive(call->queue, &call->receipt, call->message_bytes);
+    rpc__receipt_set_timed(call->queue, &call->receipt, false);
     if (call->payload == NULL) { /* e.g. a reset stream: its traffic counts as undelivered */
         rpc__use_begin(call);
         rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");

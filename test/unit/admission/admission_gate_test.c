@@ -136,6 +136,30 @@ static void a_waiting_ticket_keeps_its_lane_if_others_displace_its_prediction(vo
     assert_int_equal(enter(WRITER, ADMISSION_SIZE_UNKNOWN)->lane, ADMISSION_LANE_NEW);
 }
 
+static void a_fast_client_overtakes_only_slow_senders_and_leaves_room_for_small_ones(void **state) {
+    (void)state;
+    given_a_message(BYSTANDER, 100);
+    struct admission_ticket *first = given_a_bulk_writer();
+    assert_null(admission_gate_next(&gate));
+    gate.has_slow_senders = true;
+    assert_ptr_equal(admission_gate_next(&gate), &first[5]);
+    assert_null(admission_gate_next(&gate));
+    assert_true(is_admitted(enter(BYSTANDER, ADMISSION_SIZE_UNKNOWN)));
+    assert_true(admission_gate_step_aside(&gate, &first[5]));
+    assert_null(admission_gate_next(&gate));
+}
+
+static void a_slow_client_overtakes_only_with_a_complete_message(void **state) {
+    (void)state;
+    struct admission_ticket *late = given_a_bulk_writer();
+    late->has_arrived_late = true;
+    admission_gate_arrive(&gate, late, MIB);
+    gate.has_slow_senders = true;
+    assert_null(admission_gate_next(&gate));
+    struct admission_ticket *complete = enter(OTHER_WRITER, MIB);
+    assert_ptr_equal(admission_gate_next(&gate), complete);
+}
+
 /* Tickets enter, arrive and leave in any order. None may wait at an empty gate. */
 static void random_traffic_drains(void **state) {
     (void)state;
@@ -267,6 +291,8 @@ int main(void) {
         TEST(an_arrived_request_steps_aside_only_into_free_memory_unless_it_is_tiny),
         TEST(a_late_sender_leaves_the_small_class),
         TEST(a_waiting_ticket_keeps_its_lane_if_others_displace_its_prediction),
+        TEST(a_fast_client_overtakes_only_slow_senders_and_leaves_room_for_small_ones),
+        TEST(a_slow_client_overtakes_only_with_a_complete_message),
         TEST(random_traffic_drains),
         TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),
         TEST(low_memory_refuses_the_newest_requests_of_the_busiest_client),
