@@ -276,12 +276,22 @@ size_t admission_refusable_count(const struct admission *admission, admission_cl
     return admission->accounts[admission_account(client)].refusable_count;
 }
 
+static size_t half_of_free_memory(const struct admission *admission) {
+    return admission__excess(admission->memory_bytes, admission->resident_bytes) / 2;
+}
+
+bool admission_has_too_many_slow_senders(const struct admission *admission) {
+    size_t limit = admission__limit_now(admission, ADMISSION_SLOW_REQUESTS);
+    size_t used = admission_used(admission, ADMISSION_SLOW_REQUESTS);
+    return admission_is_memory_low(admission) && used > limit + half_of_free_memory(admission);
+}
+
 struct admission_ticket *admission_gate_find_excess(const struct admission_gate *gate) {
     const struct admission *admission = gate->admission;
     if (gate->refusable_count <= WAITING_MIN || !admission_is_memory_low(admission))
         return NULL;
-    size_t free_bytes = admission__excess(admission->memory_bytes, admission->resident_bytes);
-    size_t windows = free_bytes / 2 / admission_window_bytes(admission->memory_bytes);
+    size_t windows =
+        half_of_free_memory(admission) / admission_window_bytes(admission->memory_bytes);
     if (gate->refusable_count * gate->gate_count <= windows)
         return NULL;
     struct admission_ticket *excess = NULL;

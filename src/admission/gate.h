@@ -92,6 +92,8 @@ struct admission_ticket *admission_gate_next(struct admission_gate *gate);
 /* While memory is low, the windows of waiting requests must fit in half of the free memory.
  * Returns a waiting ticket beyond that, the newest of the client with the most; or NULL. */
 struct admission_ticket *admission_gate_find_excess(const struct admission_gate *gate);
+/* Likewise for what slow senders from the small class take beyond ADMISSION_SLOW_REQUESTS. */
+bool admission_has_too_many_slow_senders(const struct admission *admission);
 
 /* Reports that the message has arrived. Corrects the prediction, and the ticket's memory. */
 void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket *ticket,

@@ -209,8 +209,7 @@ static void age(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     } else if (ticket->place == ADMISSION_ADMITTED) {
         queue->receipts.gate.has_slow_senders |= ticket->memory.class == ADMISSION_BULK_REQUESTS;
         admission_gate_step_aside(&queue->receipts.gate, ticket);
-    } else if (ticket->is_refusable && admission_is_memory_low(admission) &&
-               !admission_has_room(admission, ADMISSION_SLOW_REQUESTS, 0)) {
+    } else if (ticket->is_refusable && admission_has_too_many_slow_senders(admission)) {
         refuse(queue, receipt, CANNOT_WAIT);
     }
 }

@@ -160,6 +160,18 @@ static void a_slow_client_overtakes_only_with_a_complete_message(void **state) {
     assert_ptr_equal(admission_gate_next(&gate), complete);
 }
 
+static void slow_senders_may_exceed_their_class_by_half_of_the_free_memory(void **state) {
+    (void)state;
+    admission_note_resident(admission, (ADMISSION_PARTS - 8) * MIB);
+    size_t fitting = admission_maximum(admission, ADMISSION_SLOW_REQUESTS) / MIB + 4;
+    for (admission_client count = 1; count <= fitting + 20; count++) {
+        assert_true(admission_gate_step_aside(&gate, enter(count, ADMISSION_SIZE_UNKNOWN)));
+        assert_int_equal(admission_has_too_many_slow_senders(admission), count > fitting);
+    }
+    admission_note_resident(admission, ADMISSION_PARTS * MIB / 4 * 3);
+    assert_false(admission_has_too_many_slow_senders(admission));
+}
+
 /* Tickets enter, arrive and leave in any order. None may wait at an empty gate. */
 static void random_traffic_drains(void **state) {
     (void)state;
@@ -293,6 +305,7 @@ int main(void) {
         TEST(a_waiting_ticket_keeps_its_lane_if_others_displace_its_prediction),
         TEST(a_fast_client_overtakes_only_slow_senders_and_leaves_room_for_small_ones),
         TEST(a_slow_client_overtakes_only_with_a_complete_message),
+        TEST(slow_senders_may_exceed_their_class_by_half_of_the_free_memory),
         TEST(random_traffic_drains),
         TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),
         TEST(low_memory_refuses_the_newest_requests_of_the_busiest_client),
