@@ -10,6 +10,9 @@
 /* After a bulk message, this many small ones restore the client's prediction. */
 #define DOUBT_MAX 8
 
+/* A client that was fast may have turned slow, so only this many incomplete messages overtake. */
+#define OVERTAKING_MAX 4
+
 /* So many requests may wait at each gate, however little memory is free. */
 #define WAITING_MIN 16
 
@@ -187,10 +190,18 @@ static struct admission_ticket *find_next(const struct admission_gate *gate) {
     return NULL;
 }
 
+static void set_overtaking(struct admission_gate *gate, struct admission_ticket *ticket,
+                           bool is_overtaking) {
+    gate->overtaking_count -= ticket->is_overtaking;
+    gate->overtaking_count += is_overtaking;
+    ticket->is_overtaking = is_overtaking;
+}
+
 static bool may_overtake(struct admission_gate *gate, const struct admission_ticket *ticket) {
     const struct admission_prediction *prediction = slot_of(gate, ticket);
     return ticket->message_bytes != ADMISSION_SIZE_UNKNOWN ||
-           (is_about(prediction, ticket) && prediction->is_fast);
+           (gate->overtaking_count < OVERTAKING_MAX && is_about(prediction, ticket) &&
+            prediction->is_fast);
 }
 
 static struct admission_ticket *admit_past_slow_senders(struct admission_gate *gate) {
@@ -204,6 +215,7 @@ static struct admission_ticket *admit_past_slow_senders(struct admission_gate *g
     struct admission_ticket *ticket = ticket_of(oldest);
     vacate(gate, ticket);
     take(gate, ticket, ADMISSION_SMALL_REQUESTS);
+    set_overtaking(gate, ticket, ticket->message_bytes == ADMISSION_SIZE_UNKNOWN);
     return ticket;
 }
 
@@ -228,6 +240,7 @@ void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket 
                            size_t bytes) {
     struct admission_prediction *prediction = prediction_of(gate, ticket);
     prediction->is_fast = !ticket->has_arrived_late;
+    set_overtaking(gate, ticket, false);
     ticket->message_bytes = bytes;
     ticket->lane = lane_of_size(bytes);
     if (ticket->lane == ADMISSION_LANE_BULK)
@@ -251,7 +264,8 @@ void admission_gate_demote(struct admission_gate *gate, struct admission_ticket 
     prediction->is_fast = false;
     if (prediction->doubt == 0)
         prediction->doubt = 1;
-    admission_gate_leave(gate, ticket);
+    vacate(gate, ticket);
+    admission_release(&ticket->memory);
 }
 
 /* A request that has arrived is kept both as its message and decoded. */
@@ -268,6 +282,7 @@ bool admission_gate_step_aside(struct admission_gate *gate, struct admission_tic
 }
 
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket) {
+    set_overtaking(gate, ticket, false);
     vacate(gate, ticket);
     admission_release(&ticket->memory);
 }

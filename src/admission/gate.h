@@ -49,6 +49,7 @@ struct admission_ticket {
     size_t message_bytes; /* or ADMISSION_SIZE_UNKNOWN */
 
     bool has_arrived_late; /* the owner sets this before admission_gate_arrive() */
+    bool is_overtaking;    /* until its message arrives, also if it has stepped aside */
     enum admission_place place;
     enum admission_lane lane;
 };
@@ -67,8 +68,9 @@ struct admission_gate {
     size_t request_bytes; /* charged for each request beside its message */
     atomic_size_t held_bytes[ADMISSION_CLASSES];
     size_t refusable_count; /* among the waiting tickets */
-    bool is_bulks_turn;     /* the bulk lane goes before the new lane */
-    bool has_slow_senders;  /* in the bulk class; the owner keeps this current */
+    size_t overtaking_count;
+    bool is_bulks_turn;    /* the bulk lane goes before the new lane */
+    bool has_slow_senders; /* in the bulk class; the owner keeps this current */
     struct admission_queue lanes[ADMISSION_LANES];
     struct admission_prediction predictions[ADMISSION_PREDICTIONS];
 };

@@ -191,7 +191,8 @@ static bool has_stalled(struct rpc__receipt *receipt) {
 static void age(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     struct admission *admission = admission_of(queue);
     struct admission_ticket *ticket = &receipt->ticket;
-    if (++receipt->ticks < (ticket->lane == ADMISSION_LANE_BULK ? LATE_BULK_TICKS : LATE_TICKS))
+    bool is_bulk = ticket->lane == ADMISSION_LANE_BULK && !ticket->is_overtaking;
+    if (++receipt->ticks < (is_bulk ? LATE_BULK_TICKS : LATE_TICKS))
         return;
     if (ticket->message_bytes != ADMISSION_SIZE_UNKNOWN) { /* the stream's owner still has it */
         bool is_full = !admission_has_room(admission, ADMISSION_ARRIVED, ticket->message_bytes);

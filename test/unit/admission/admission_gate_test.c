@@ -149,6 +149,26 @@ static void a_fast_client_overtakes_only_slow_senders_and_leaves_room_for_small_
     assert_null(admission_gate_next(&gate));
 }
 
+static void only_a_few_clients_overtake_if_they_turn_out_slow(void **state) {
+    (void)state;
+    for (admission_client client = 100; client < 120; client++)
+        given_a_message(client, MIB);
+    for (admission_client client = 100; client < 120; client++)
+        enter(client, ADMISSION_SIZE_UNKNOWN);
+    gate.has_slow_senders = true;
+    struct admission_ticket *slow[4];
+    for (size_t i = 0; i < 4; i++) {
+        slow[i] = admission_gate_next(&gate);
+        assert_true(admission_gate_step_aside(&gate, slow[i]));
+    }
+    assert_null(admission_gate_next(&gate));
+    admission_gate_arrive(&gate, slow[0], MIB);
+    admission_gate_leave(&gate, slow[1]);
+    for (size_t i = 0; i < 2; i++)
+        assert_true(admission_gate_step_aside(&gate, admission_gate_next(&gate)));
+    assert_null(admission_gate_next(&gate));
+}
+
 static void a_slow_client_overtakes_only_with_a_complete_message(void **state) {
     (void)state;
     struct admission_ticket *late = given_a_bulk_writer();
@@ -304,6 +324,7 @@ int main(void) {
         TEST(a_late_sender_leaves_the_small_class),
         TEST(a_waiting_ticket_keeps_its_lane_if_others_displace_its_prediction),
         TEST(a_fast_client_overtakes_only_slow_senders_and_leaves_room_for_small_ones),
+        TEST(only_a_few_clients_overtake_if_they_turn_out_slow),
         TEST(a_slow_client_overtakes_only_with_a_complete_message),
         TEST(slow_senders_may_exceed_their_class_by_half_of_the_free_memory),
         TEST(random_traffic_drains),
