@@ -272,8 +272,9 @@ void admission_gate_demote(struct admission_gate *gate, struct admission_ticket 
 bool admission_gate_step_aside(struct admission_gate *gate, struct admission_ticket *ticket) {
     bool has_arrived = ticket->message_bytes != ADMISSION_SIZE_UNKNOWN;
     size_t bytes = has_arrived ? 2 * ticket->memory.bytes : ADMISSION_EXPECTED_BYTES;
-    bool needs_room = has_arrived ? ticket->message_bytes > ADMISSION_EXEMPT_BYTES_MAX
-                                  : ticket->memory.class == ADMISSION_BULK_REQUESTS;
+    bool is_bulk =
+        ticket->memory.class == ADMISSION_BULK_REQUESTS && ticket->lane != ADMISSION_LANE_SMALL;
+    bool needs_room = has_arrived ? ticket->message_bytes > ADMISSION_EXEMPT_BYTES_MAX : is_bulk;
     if (needs_room && !admission_has_room(gate->admission, ADMISSION_SLOW_REQUESTS, bytes))
         return false;
     (has_arrived ? vacate : admission_gate_demote)(gate, ticket);
@@ -291,22 +292,18 @@ size_t admission_refusable_count(const struct admission *admission, admission_cl
     return admission->accounts[admission_account(client)].refusable_count;
 }
 
-static size_t half_of_free_memory(const struct admission *admission) {
-    return admission__excess(admission->memory_bytes, admission->resident_bytes) / 2;
-}
-
 bool admission_has_too_many_slow_senders(const struct admission *admission) {
     size_t limit = admission__limit_now(admission, ADMISSION_SLOW_REQUESTS);
     size_t used = admission_used(admission, ADMISSION_SLOW_REQUESTS);
-    return admission_is_memory_low(admission) && used > limit + half_of_free_memory(admission);
+    return admission_is_memory_low(admission) && used > limit + limit / 4;
 }
 
 struct admission_ticket *admission_gate_find_excess(const struct admission_gate *gate) {
     const struct admission *admission = gate->admission;
     if (gate->refusable_count <= WAITING_MIN || !admission_is_memory_low(admission))
         return NULL;
-    size_t windows =
-        half_of_free_memory(admission) / admission_window_bytes(admission->memory_bytes);
+    size_t free_bytes = admission__excess(admission->memory_bytes, admission->resident_bytes);
+    size_t windows = free_bytes / 2 / admission_window_bytes(admission->memory_bytes);
     if (gate->refusable_count * gate->gate_count <= windows)
         return NULL;
     struct admission_ticket *excess = NULL;

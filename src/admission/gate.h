@@ -94,7 +94,7 @@ struct admission_ticket *admission_gate_next(struct admission_gate *gate);
 /* While memory is low, the windows of waiting requests must fit in half of the free memory.
  * Returns a waiting ticket beyond that, the newest of the client with the most; or NULL. */
 struct admission_ticket *admission_gate_find_excess(const struct admission_gate *gate);
-/* Likewise for what slow senders from the small class take beyond ADMISSION_SLOW_REQUESTS. */
+/* Whether memory is low, and ADMISSION_SLOW_REQUESTS is overfilled by more than a quarter. */
 bool admission_has_too_many_slow_senders(const struct admission *admission);
 
 /* Reports that the message has arrived. Corrects the prediction, and the ticket's memory. */
@@ -103,7 +103,8 @@ void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket 
 /* Like admission_gate_leave(), and the client's next message to this method counts as bulk. */
 void admission_gate_demote(struct admission_gate *gate, struct admission_ticket *ticket);
 /* Moves an admitted ticket to ADMISSION_SLOW_REQUESTS. False: that class is full. A tiny request
- * always moves, and so does a slow sender in the small class. Any thread, once it has arrived. */
+ * always moves, and so does a slow sender in the small class or lane, where it would delay small
+ * requests or be charged too little. Any thread, once it has arrived. */
 bool admission_gate_step_aside(struct admission_gate *gate, struct admission_ticket *ticket);
 /* Removes a ticket from the gate and releases its memory. Valid in every state. */
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket);

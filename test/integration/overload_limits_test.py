@@ -129,6 +129,18 @@ def a_fast_client_passes_slow_senders_also_after_a_large_put(story):
 
 
 @test
+def a_crowd_of_slow_senders_is_charged_in_full_also_after_small_puts(story):
+    """Those that stayed in the gate at the charge of a small put would all be written at once."""
+    server = story.server(MEMORY_MB=128, GRPC_THREADS=1).start()
+    slow = SlowLink(story, server, 30_000)
+    clients = [slow.client() for _ in range(60)]
+    expect_served([begin(client, "Put", key=b"small") for client in clients])
+    uploads = [begin(client, "Put", key=b"slow", value=VALUE) for client in clients]
+    wait_until(lambda: admission(server, "used_bytes", "waiting_requests") > 50 << 20, 20, "their charge")
+    expect(not any(upload.done() for upload in uploads), "an upload was refused")
+
+
+@test
 def a_slow_reader_keeps_its_list_while_another_waits(story):
     server = story.server(MEMORY_MB=64).start()
     for number in range(20):

@@ -215,16 +215,18 @@ static void age(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     }
 }
 
-/* A call at the gate ages only while others wait. */
+/* A call at the gate ages only while others wait, or slow senders have overfilled their class. */
 static void on_tick(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, receipts.tick);
     bool has_waiting = admission_gate_has_waiting(&queue->receipts.gate);
+    bool is_crowded =
+        has_waiting || !admission_has_room(admission_of(queue), ADMISSION_SLOW_REQUESTS, 0);
     struct rpc__receipt *next = LIST_FIRST(&queue->receipts.timed);
     queue->receipts.gate.has_slow_senders = false;
     while (next != NULL) {
         struct rpc__receipt *receipt = next;
         next = LIST_NEXT(receipt, link);
-        if (has_waiting || receipt->is_of_stream || receipt->ticket.place == ADMISSION_OUTSIDE)
+        if (is_crowded || receipt->is_of_stream || receipt->ticket.place == ADMISSION_OUTSIDE)
             age(queue, receipt);
     }
     if (has_waiting || !LIST_EMPTY(&queue->receipts.timed))

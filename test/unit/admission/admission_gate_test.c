@@ -180,16 +180,29 @@ static void a_slow_client_overtakes_only_with_a_complete_message(void **state) {
     assert_ptr_equal(admission_gate_next(&gate), complete);
 }
 
-static void slow_senders_may_exceed_their_class_by_half_of_the_free_memory(void **state) {
+static void slow_senders_may_exceed_their_class_by_a_quarter_while_memory_is_low(void **state) {
     (void)state;
-    admission_note_resident(admission, (ADMISSION_PARTS - 8) * MIB);
-    size_t fitting = admission_maximum(admission, ADMISSION_SLOW_REQUESTS) / MIB + 4;
+    admission_note_resident(admission, ADMISSION_PARTS * MIB / 4 * 3 + 1);
+    size_t fitting = admission_maximum(admission, ADMISSION_SLOW_REQUESTS) / 4 * 5 / MIB;
     for (admission_client count = 1; count <= fitting + 20; count++) {
         assert_true(admission_gate_step_aside(&gate, enter(count, ADMISSION_SIZE_UNKNOWN)));
         assert_int_equal(admission_has_too_many_slow_senders(admission), count > fitting);
     }
     admission_note_resident(admission, ADMISSION_PARTS * MIB / 4 * 3);
     assert_false(admission_has_too_many_slow_senders(admission));
+}
+
+static void slow_senders_that_were_charged_as_small_do_not_stay_in_the_bulk_class(void **state) {
+    (void)state;
+    given_a_message(WRITER, 100);
+    struct admission_ticket *slow = &tickets[ticket_count];
+    while (is_admitted(enter(WRITER, ADMISSION_SIZE_UNKNOWN)))
+        continue;
+    for (; is_admitted(slow); slow++)
+        assert_true(admission_gate_step_aside(&gate, slow));
+    assert_int_equal(admission_used(admission, ADMISSION_BULK_REQUESTS), 0);
+    assert_ptr_equal(admission_gate_next(&gate), slow); /* by now, it is charged as bulk */
+    assert_false(admission_gate_step_aside(&gate, slow));
 }
 
 /* Tickets enter, arrive and leave in any order. None may wait at an empty gate. */
@@ -326,7 +339,8 @@ int main(void) {
         TEST(a_fast_client_overtakes_only_slow_senders_and_leaves_room_for_small_ones),
         TEST(only_a_few_clients_overtake_if_they_turn_out_slow),
         TEST(a_slow_client_overtakes_only_with_a_complete_message),
-        TEST(slow_senders_may_exceed_their_class_by_half_of_the_free_memory),
+        TEST(slow_senders_may_exceed_their_class_by_a_quarter_while_memory_is_low),
+        TEST(slow_senders_that_were_charged_as_small_do_not_stay_in_the_bulk_class),
         TEST(random_traffic_drains),
         TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),
         TEST(low_memory_refuses_the_newest_requests_of_the_busiest_client),
