@@ -64,6 +64,10 @@ void gateway_take(void *listener, int fd, bool has_tls);
  * meanwhile. May be repeated. False: all their connections are closed. */
 bool gateway_dismiss(struct gateway *gateway);
 
+/* How many responses to /health in this process were healthy, or unhealthy. Any thread. */
+uint64_t gateway_health_successes_total(void);
+uint64_t gateway_health_failures_total(void);
+
 /* Gives requests a moment to end, and closes all connections, also those that come later. Call it
  * before the server is freed. NULL is fine. */
 void gateway_stop(struct gateway *gateway);

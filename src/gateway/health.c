@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "gateway/request.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -79,6 +80,17 @@ static bool has_argument(const struct gateway__request *request, const char *nam
 
 /* ---- /health --------------------------------------------------------------------------------- */
 
+static _Atomic uint64_t successes_total;
+static _Atomic uint64_t failures_total;
+
+uint64_t gateway_health_successes_total(void) {
+    return atomic_load(&successes_total);
+}
+
+uint64_t gateway_health_failures_total(void) {
+    return atomic_load(&failures_total);
+}
+
 static void respond_health(struct gateway__request *request, const char *reason,
                            const char *detail) {
     char text[2 * PROBLEM_BYTES_MAX];
@@ -90,6 +102,7 @@ static void respond_health(struct gateway__request *request, const char *reason,
     text_put_escaped(&w, bytes_of_text(detail), PROBLEM_BYTES_MAX);
     text_put(&w, "\"}");
     text[w.len] = '\0';
+    atomic_fetch_add(is_healthy ? &successes_total : &failures_total, 1);
     gateway__respond_text(request, is_healthy ? 200 : 503, text);
 }
 

@@ -50,6 +50,18 @@ struct node_resources {
 #define NODE_RESOURCES_UNKNOWN \
     ((struct node_resources){NODE_UNKNOWN, NODE_UNKNOWN, NODE_UNKNOWN, NODE_UNKNOWN, NODE_UNKNOWN})
 
+/* Time in which a node was denied the CPU for one cause. */
+struct node_cpu_shortage {
+    uint64_t total_ms; /* since the start */
+    uint64_t percent;  /* of the time between the last two samples */
+};
+
+struct node_cpu {
+    struct node_cpu_shortage throttled; /* scheduler periods in which a cgroup hit its CPU limit */
+    uint64_t limit_millicores;          /* of the cgroup that was throttled last */
+    struct node_cpu_shortage steal;     /* steal time, as the mean of the machine's CPUs */
+};
+
 #define NODE_ARCHIVE_KEYS_MAX ((size_t)8)
 #define NODE_BACKUP_PROBLEM_BYTES ((size_t)250)
 
@@ -395,6 +407,10 @@ struct node_report {
     struct node_method methods[NODE_METHODS_MAX];
     struct node_load load;
     struct node_connections connections;
+    struct node_cpu cpu;
+    uint64_t reclaimable_bytes;      /* of the disk: the log and history that give way when needed */
+    uint64_t health_successes_total; /* responses of etcd's /health */
+    uint64_t health_failures_total;
     struct node_backup backup;
     struct node_protections protections;
     struct node_keys keys;
