@@ -41,18 +41,17 @@ static void fill_raft(struct replica *r, struct node_status *status) {
     status->is_transfer_term = raft->transfer_term == raft->term;
     status->elections_total = raft->elections_total;
     status->first_index = r->first_index;
-    status->last_index = raft->last_index;
-    status->commit_index = raft->commit_index;
     status->leader = raft->leader;
     snprintf(status->leader_name, sizeof status->leader_name, "%s", leader ? leader->name : "");
     snprintf(status->leader_address, sizeof status->leader_address, "%s",
              raft->role == RAFT_LEADER ? r->config.address : "");
 }
 
-static void fill_state(struct replica *r, struct node_status *status) {
+void replica_fill_progress(const struct replica *r, struct node_status *status) {
     const struct kv_meta *meta = kv_machine_meta(r->machine);
+    status->last_index = raft_status(r->raft)->last_index;
+    status->commit_index = raft_status(r->raft)->commit_index;
     status->applied_index = meta->applied_index;
-    status->flushed_index = r->flushed_index;
     status->revision = meta->revision;
     status->compact_revision = meta->compact_revision;
     status->version_count = meta->version_count;
@@ -62,15 +61,20 @@ static void fill_state(struct replica *r, struct node_status *status) {
     status->unflushed_bytes = kv_machine_unflushed_bytes(r->machine);
     status->state_hash = meta->hash;
     status->session_count = meta->session_count;
-    status->sessions_retired_total = kv_machine_sessions_retired(r->machine);
     const struct kv_tally tally = kv_machine_tally(r->machine);
     status->puts_total = tally.puts;
     status->deletes_total = tally.deletes;
     status->applied_ranges_total = tally.ranges;
     status->txns_total = tally.txns;
-    status->damaged_records = kv_machine_damaged(r->machine);
     status->has_space_alarm = (meta->alarms & KV_ALARM_BIT(KV_ALARM_NOSPACE)) != 0;
     status->has_corrupt_alarm = (meta->alarms & KV_ALARM_BIT(KV_ALARM_CORRUPT)) != 0;
+}
+
+static void fill_state(struct replica *r, struct node_status *status) {
+    replica_fill_progress(r, status);
+    status->flushed_index = r->flushed_index;
+    status->sessions_retired_total = kv_machine_sessions_retired(r->machine);
+    status->damaged_records = kv_machine_damaged(r->machine);
 }
 
 /* What decides how requests are answered is published at once, all else a little later. */

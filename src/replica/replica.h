@@ -475,6 +475,8 @@ void replica_set_wall_time(struct replica *replica, uint64_t at_ms);
 
 /* The state after the last entry that is completely applied. Borrowed until the next run. */
 const struct kv_meta *replica_meta(const struct replica *replica);
+/* Updates the fields that applying an entry changes: indexes, revisions, counts and alarms. */
+void replica_fill_progress(const struct replica *replica, struct node_status *status);
 
 /* Who leads next when this node stops, or transfers leadership to nobody in particular, if that
  * member is fit to. 0: the one with the longest log. Same thread. */
