@@ -204,6 +204,12 @@ const struct cli_command cli_commands[] = {
     {"compact", "REVISION", NULL, "discard the history before a revision",
      "Reads and watches of older revisions then fail. The servers also compact automatically.", 1,
      1, FLAGS(ASKING), cli_run_compact},
+    {"defrag", "[NODE...]", NULL, "return the space that compaction has freed to the disk",
+     "Defragments the named members, or all, one at a time and the leader first. Reads and writes\n"
+     "continue. Each member is called directly, at -addr or at the address that it advertises.\n"
+     "Without -timeout, each may take an hour. Exits with 3 for an unknown name, 4 if a member is\n"
+     "unreachable, and 5 if a member may still be copying; the later ones are then not started.",
+     0, SIZE_MAX, FLAGS(ASKING), cli_run_defrag},
     {"export", "", NULL, "print all keys as of one revision",
      "One line per key, as `phalanx scan` prints them and `phalanx import` reads them. Leases and\n"
      "other metadata are omitted. -o json prints one object with all items.",

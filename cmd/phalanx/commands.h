@@ -73,6 +73,7 @@ enum cli_exit cli_run_lease_keep_alive(const struct cli_invocation *invocation);
 enum cli_exit cli_run_lease_list(const struct cli_invocation *invocation);
 enum cli_exit cli_run_lease_show(const struct cli_invocation *invocation);
 enum cli_exit cli_run_compact(const struct cli_invocation *invocation);
+enum cli_exit cli_run_defrag(const struct cli_invocation *invocation);
 enum cli_exit cli_run_export(const struct cli_invocation *invocation);
 enum cli_exit cli_run_import(const struct cli_invocation *invocation);
 enum cli_exit cli_run_health(const struct cli_invocation *invocation);

@@ -27,6 +27,7 @@ static const struct {
     {"lease keep-alive", "694d7aa3b8f1c204"},
     {"lease show", "694d7aa3b8f1c204"},
     {"compact", "1000"},
+    {"defrag", "node-2"},
     {"export", "-o json > keys.json"},
     {"import", "keys.json"},
     {"health", "-strict"},

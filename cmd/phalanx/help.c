@@ -20,7 +20,7 @@ static const struct {
     {"Monitoring", " health doctor status top clients dashboard "},
     {"Configuration, service discovery, locks and leases",
      " push mirror mirrors register lock locks elect lease "},
-    {"Backup, import and recovery", " export import snapshot backup recover compact "},
+    {"Backup, import and recovery", " export import snapshot backup recover compact defrag "},
     {"Membership and placement", " members member transfer-leader leader reads "},
     {"Security", " keygen cert revocations login auth user role "},
     {"Other", ""},

@@ -18,7 +18,7 @@ from support.shell import (ERROR, NOT_FOUND, OK, PRECONDITION, UNAVAILABLE, UNKN
 from support.story import CLI, is_soon, require, slowness, wait_until
 
 COMMANDS = ("put", "get", "delete", "scan", "watch", "history", "txn", "lock", "elect", "lease grant",
-            "lease revoke", "lease keep-alive", "lease list", "lease show", "compact", "export",
+            "lease revoke", "lease keep-alive", "lease list", "lease show", "compact", "defrag", "export",
             "import", "health", "status", "top", "members", "member add", "member promote", "member remove",
             "member replace", "transfer-leader", "leader pin", "leader auto", "leader off", "leader",
             "reads set", "reads remove", "reads",

@@ -133,6 +133,10 @@ void rpc_client_revocations(struct rpc_client *client, struct wire_writer *list,
 void rpc_client_raise_revision(struct rpc_client *client, const struct revision_floor *floor,
                                uint64_t timeout_ms, struct rpc_outcome *ret_outcome);
 
+/* etcd's Maintenance.Defragment, of the server that receives it. */
+void rpc_client_defragment(struct rpc_client *client, uint64_t timeout_ms,
+                           struct rpc_outcome *ret_outcome);
+
 /* ClusterService.TakeBackup; `taking` has the ticket, and is filled on RPC_OK. */
 void rpc_client_take_backup(struct rpc_client *client, struct node_backup_taking *taking,
                             uint64_t timeout_ms, struct rpc_outcome *ret_outcome);

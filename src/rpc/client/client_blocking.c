@@ -301,6 +301,13 @@ void rpc_client_raise_revision(struct rpc_client *client, const struct revision_
               timeout_ms, ret_outcome, &ignored);
 }
 
+void rpc_client_defragment(struct rpc_client *client, uint64_t timeout_ms,
+                           struct rpc_outcome *ret_outcome) {
+    struct bytes ignored; /* the response has only a header */
+    (void)ask(client, "/etcdserverpb.Maintenance/Defragment", grpc_empty_slice(), timeout_ms,
+              ret_outcome, &ignored);
+}
+
 void rpc_client_revoke(struct rpc_client *client, const struct revocation *revocation,
                        uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
     struct bytes ignored; /* a response without fields */

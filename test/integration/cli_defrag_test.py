@@ -1,0 +1,53 @@
+#!/usr/bin/env python3
+"""`phalanx defrag` shrinks the members' state files, one member at a time."""
+import json
+
+from support import bulk, expect, main, test
+from support.cluster import STEADY
+from support.overwrites import copies, flushed_status
+from support.shell import Shell
+
+
+@test
+def shrinks_every_member_from_one_address(story):
+    cluster = story.cluster(3, STATE_FLUSH_MS=50, STATE_RESERVE_MB=4, **STEADY).start()
+    leader = cluster.leader()
+    bulk.fill(leader.client(), 512, b"v" * 16000)
+    for node in cluster:
+        flushed_status(node)
+    sh = Shell(cluster.others(leader)[0].address)
+    sh.ok("delete", "k/", "-prefix")
+    sh.ok("compact", str(sh.json("put", "kept", "value")["revision"]))
+    results = [json.loads(line) for line in sh.ok("defrag", "-o", "json").splitlines()]
+    expect([each["member"] for each in results] == [node.name for node in (leader, *cluster.others(leader))], results)
+    expect(all(each["file_bytes"] < each["old_file_bytes"] - 6 * bulk.MIB for each in results), results)
+    expect(sh.ok("get", "kept").strip() == b"value")
+
+
+@test
+def takes_names_and_reports_a_member_that_is_down(story):
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.leader()
+    first, second = cluster.others(leader)
+    sh = Shell(leader.address)
+    sh.fails(3, "defrag", first.name, "nobody", says=["nobody is not a member"])
+    sh.ok("defrag", second.name)
+    expect([copies(node) for node in (leader, first, second)] == [0, 0, 1])
+    first.kill()
+    result = story.cli("defrag", "-addr", leader.address)
+    expect(result.status == 4 and first.name in result.err and "was skipped" in result.err, result)
+    expect([copies(node) for node in (leader, first, second)] == [1, 0, 2])
+
+
+@test
+def needs_the_role_root(story):
+    server = story.server(INITIAL_ROOT_PASSWORD="the password").start()
+    sh = Shell(server.address)
+    sh.ok("user", "add", "ann:secret", "-user", "root:the password")
+    sh.fails(1, "defrag", "-user", "ann:secret", says=["the role root"])
+    sh.ok("defrag", "-user", "root:the password")
+    expect(copies(server) == 1)
+
+
+if __name__ == "__main__":
+    main()
