@@ -74,10 +74,6 @@ void raft__commit_advance(struct raft *r) {
     bool is_of_term = index >= r->noop_index || PLANTED(commit_old_term);
     if (is_of_term && index > r->status.commit_index) {
         CHECK(PLANTED(commit_old_term) || raft__log_term(&r->log, index) == r->hard.term);
-        if (raft__has_grants(r))
-            r->tell_commit_ms = r->now_ms; /* until they know it, members cannot read these keys */
-        else if (r->tell_commit_ms <= r->now_ms)
-            r->tell_commit_ms = r->now_ms + r->commit_tell_ms;
         raft__commit_to(r, index);
     }
 }

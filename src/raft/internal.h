@@ -187,8 +187,6 @@ struct raft {
     raft_index told_commit_index[MEMBERS_MAX];         /* beside peers[] */
     raft_index
         known_commit_index;  /* entries up to here are committed, whether they are here or not */
-    uint64_t commit_tell_ms; /* of the config */
-    uint64_t tell_commit_ms; /* from then on the commit index alone justifies a message */
     uint64_t round;          /* the last one sent */
     uint64_t rounds_sent_ms[ROUNDS_MAX];
     uint64_t lease_floor_round; /* answers to this round or older ones give no lease */
@@ -277,7 +275,6 @@ struct raft_message raft__message(const struct raft *r, enum raft_message_kind k
 void raft__round_send(struct raft *r);
 void raft__replicate(struct raft *r);
 bool raft__replication_is_due(const struct raft *r);
-uint64_t raft__tell_deadline_ms(const struct raft *r); /* when a commit index alone is sent */
 struct raft_progress *raft__peer(const struct raft *r, raft_id id);
 
 /* ---- stall.c --------------------------------------------------------------------------------- */

@@ -235,10 +235,6 @@ struct raft_config {
     raft_term configuration_term; /* of the newest one's entry, at most; 0: take it from the log */
     uint64_t election_timeout_ms;
     uint64_t heartbeat_ms;
-    /* A leader waits this long for an append that can carry its new commit index. Then it sends the
-     * commit index in a message of its own. Only stale reads notice the delay: any other read at a
-     * follower learns the commit index with its read index. */
-    uint64_t commit_tell_ms;
     /* For how long after its start this node neither campaigns nor votes, except in a leadership
      * transfer: the largest election timeout that it ever declared to a leader. 0: it belonged to
      * no cluster before this start. The durable term cannot shorten this, because heartbeats are

@@ -58,7 +58,6 @@ struct raft_config restart_config(const struct store_log_summary *log, const str
         .configuration_term = log->configuration_term,
         .election_timeout_ms = timing->election_timeout_ms,
         .heartbeat_ms = timing->heartbeat_ms,
-        .commit_tell_ms = timing->commit_tell_ms,
         .silence_ms = declared_ms,
         .has_lease_reads = timing->has_lease_reads,
         .seed = log->identity.start_nonce,

@@ -8,7 +8,6 @@
 struct restart_timing {
     uint64_t election_timeout_ms;
     uint64_t heartbeat_ms;
-    uint64_t commit_tell_ms;
     bool has_lease_reads;
     uint64_t now_ms;
 };

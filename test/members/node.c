@@ -171,7 +171,6 @@ void node_start(struct node *node) {
         .raft = {.self = node->identity.id,
                  .election_timeout_ms = world.election_ms,
                  .heartbeat_ms = world.election_ms / 4,
-                 .commit_tell_ms = 4,
                  .silence_ms = node->identity.start_counter++ > 0 ? world.election_ms : 0,
                  .has_lease_reads = true,
                  .seed = sim_random_next(&world.random),

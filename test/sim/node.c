@@ -341,7 +341,6 @@ static struct restart_timing timing_of(struct sim_node *node) {
     return (struct restart_timing){.election_timeout_ms = timeout_ms,
                                    .heartbeat_ms =
                                        heartbeat_ms < timeout_ms ? heartbeat_ms : timeout_ms,
-                                   .commit_tell_ms = weather->commit_tell_ms,
                                    .has_lease_reads = weather->has_lease_reads,
                                    .now_ms = local_ms(node)};
 }

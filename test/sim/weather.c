@@ -50,7 +50,6 @@ static void draw_network(struct sim_weather *w, struct sim_random *random) {
 }
 
 static void draw_delays(struct sim_weather *w, struct sim_random *random) {
-    w->commit_tell_ms = ONE_OF(random, 0, 4, 4, 50);
     uint64_t most_us = ONE_OF(random, 0, 0, 1000, 1000 * w->election_ms / 20);
     for (size_t i = 0; i < SIM_NODES_MAX; i++)
         w->far_us[i] = sim_random_below(random, 3) == 0 ? most_us : most_us / 10;

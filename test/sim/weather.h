@@ -33,7 +33,6 @@ struct sim_weather {
 
     uint64_t election_ms;
     uint64_t heartbeat_ms;
-    uint64_t commit_tell_ms;
     bool has_lease_reads;
     uint64_t holders_percent; /* of the members may have read leases */
     bool has_own_timeouts;    /* each start of a node declares a timeout of its own */
