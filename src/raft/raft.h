@@ -171,6 +171,9 @@ struct raft_message {
             raft_index last_index;
             const struct raft_entry *entries;
             size_t count;
+            bool is_notice; /* it only carries a new commit index, and needs no acknowledgment */
+            /* Outgoing, and not sent: the last committed entry that the receiver acknowledged. */
+            raft_index acknowledged_index;
         } append;
         struct {
             bool is_match;

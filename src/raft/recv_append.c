@@ -132,6 +132,6 @@ enum status raft__recv_append(struct raft *r, const struct raft_message *m) {
     if (matched > r->matched_index)
         r->matched_index = matched;
     raft__committed(r, m->append.commit_index);
-    raft__ack(r, r->accepted.count == 0);
+    raft__ack(r, r->accepted.count == 0 && !m->append.is_notice);
     return status;
 }

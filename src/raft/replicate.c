@@ -77,7 +77,9 @@ static void send_append(struct raft *r, struct raft_progress *peer) {
     m.append.prev_term = raft__log_term(&r->log, m.append.prev_index);
     m.append.commit_index = r->status.commit_index;
     m.append.last_index = message_end(r, peer->next_index, &bytes);
-    if (m.append.last_index >= peer->next_index || peer->state == RAFT_PROBE)
+    m.append.acknowledged_index = least(m.append.commit_index, peer->match_index);
+    m.append.is_notice = m.append.last_index < peer->next_index && peer->state != RAFT_PROBE;
+    if (!m.append.is_notice)
         raft__progress_sent(peer, m.append.last_index, bytes);
     r->told_commit_index[peer - r->peers] = m.append.commit_index;
     raft__send(r, &m);

@@ -80,8 +80,12 @@ void start_history_learn_held(struct start_history *memory, raft_id id,
 }
 
 void start_history_sending(struct start_history *memory, const struct raft_message *message) {
-    if (message->kind == RAFT_HEARTBEAT && !PLANTED(forget_last_ack))
+    if (PLANTED(forget_last_ack))
+        return;
+    if (message->kind == RAFT_HEARTBEAT)
         start_history_held(memory, message->to, message->heartbeat.commit_index);
+    else if (message->kind == RAFT_APPEND)
+        start_history_held(memory, message->to, message->append.acknowledged_index);
 }
 
 /* ---- Quorums --------------------------------------------------------------------------------- */

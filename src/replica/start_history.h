@@ -80,8 +80,8 @@ void start_history_held(struct start_history *memory, raft_id id, raft_index ind
  * that this node has not met yet. */
 void start_history_learn_held(struct start_history *memory, raft_id id, struct handshake_held held);
 
-/* Call it for each outgoing message, even without a connection. A heartbeat tells which committed
- * entries the receiver has acknowledged, before that node can report them itself. */
+/* Call it for each outgoing message, even without a connection. Heartbeats and appends tell which
+ * committed entries the receiver has acknowledged, before that node can report them itself. */
 void start_history_sending(struct start_history *memory, const struct raft_message *message);
 
 /* This identity is gone for good. The caller deletes its pair from the log's store. */

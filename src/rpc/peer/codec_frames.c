@@ -120,6 +120,7 @@ static void map_append(struct rpc__map *m, phalanx_v1_Append *message, struct ra
     RPC__MAP_NUMBER(Append, prev_index, raft->append.prev_index);
     RPC__MAP_NUMBER(Append, prev_term, raft->append.prev_term);
     RPC__MAP_NUMBER(Append, commit_index, raft->append.commit_index);
+    RPC__MAP(Append, is_notice, raft->append.is_notice);
     if (m->is_decoding)
         rpc__map_require(m, take_entries(m, message, raft), "an entry is invalid");
     else

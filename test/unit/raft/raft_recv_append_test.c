@@ -46,6 +46,24 @@ static void takes_entries_and_acknowledges_them_once_durable(void **state) {
     solo_stop(&s);
 }
 
+static void an_empty_append_is_acknowledged_unless_it_is_a_notice(void **state) {
+    (void)state;
+    struct solo s;
+    given_a_log(&s);
+    struct raft_message empty = from_append(2, 4, 8, 3, NULL, 0, 0);
+    assert_int_equal(solo_receive(&s, empty), STATUS_OK);
+    solo_forget(&s);
+    empty.append.commit_index = 8;
+    empty.append.is_notice = true;
+    assert_int_equal(solo_receive(&s, empty), STATUS_OK);
+    assert_int_equal(raft_status(s.raft)->commit_index, 8);
+    assert_null(answer_of(&s));
+    empty.append.is_notice = false;
+    assert_int_equal(solo_receive(&s, empty), STATUS_OK);
+    assert_non_null(answer_of(&s));
+    solo_stop(&s);
+}
+
 static void a_doubled_message_is_skipped_and_answered_again(void **state) {
     (void)state;
     struct solo s;
@@ -307,6 +325,7 @@ static void a_heartbeat_tells_a_restarted_follower_what_is_committed(void **stat
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(takes_entries_and_acknowledges_them_once_durable),
+        cmocka_unit_test(an_empty_append_is_acknowledged_unless_it_is_a_notice),
         cmocka_unit_test(a_doubled_message_is_skipped_and_answered_again),
         cmocka_unit_test(an_overlap_takes_only_what_is_new),
         cmocka_unit_test(a_conflict_truncates),

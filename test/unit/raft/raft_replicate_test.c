@@ -245,6 +245,9 @@ static void tells_a_peer_that_holds_everything_what_is_committed(void **state) {
     solo_forget(&s);
     assert_int_equal(solo_receive(&s, from_ack(2, 1, 2)), STATUS_OK);
     assert_int_equal(append_to(&s, 3)->append.commit_index, 2);
+    assert_true(append_to(&s, 3)->append.is_notice);
+    assert_int_equal(append_to(&s, 2)->append.acknowledged_index, 2);
+    assert_int_equal(append_to(&s, 3)->append.acknowledged_index, 1);
     solo_elapse(&s, SOLO_HEARTBEAT_MS);
     assert_int_equal(solo_sent(&s, RAFT_HEARTBEAT, 2)->heartbeat.commit_index, 2);
     assert_int_equal(solo_sent(&s, RAFT_HEARTBEAT, 3)->heartbeat.commit_index, 1);

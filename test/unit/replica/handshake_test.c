@@ -838,16 +838,21 @@ static void no_peer_records_a_start_while_a_member_may_object(void **state) {
     assert_true(handshake_pair_equal(start_history_find(&other.memory, 2)->newest, b.self.current));
 }
 
-static void the_leader_counts_the_last_acknowledgement(void **state) {
-    (void)state;
+static void assert_exposes_a_copy(struct raft_message sent) {
     struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER), copy;
     given_acknowledged(&a, &b);
-    start_history_sending(&a.memory, &(struct raft_message){.kind = RAFT_HEARTBEAT,
-                                                            .to = 2,
-                                                            .heartbeat.commit_index = 101});
+    start_history_sending(&a.memory, &sent);
     given_copy(&copy, &b);
     copy.self.last_index = 100;
     assert_states(visit(&a, &copy), HANDSHAKE_COPY_PEER, HANDSHAKE_COPY_SELF);
+}
+
+static void the_leader_counts_the_last_acknowledgement(void **state) {
+    (void)state;
+    assert_exposes_a_copy(
+        (struct raft_message){.kind = RAFT_HEARTBEAT, .to = 2, .heartbeat.commit_index = 101});
+    assert_exposes_a_copy(
+        (struct raft_message){.kind = RAFT_APPEND, .to = 2, .append.acknowledged_index = 101});
 }
 
 /* `b` has started again, and has so far met only the follower. */

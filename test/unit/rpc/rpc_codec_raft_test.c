@@ -148,11 +148,13 @@ static void carries_appends_with_their_entries(void **state) {
     append.append.prev_index = 40;
     append.append.prev_term = 6;
     append.append.commit_index = 39;
+    append.append.is_notice = true;
     append.append.last_index = 44;
     struct raft_message back = round_trip(&append, entries, 4);
     assert_int_equal(back.append.prev_index, 40);
     assert_int_equal(back.append.prev_term, 6);
     assert_int_equal(back.append.commit_index, 39);
+    assert_true(back.append.is_notice);
     assert_int_equal(back.append.last_index, 44);
     assert_int_equal(back.append.count, 4);
     for (size_t i = 0; i < 4; i++) {
