@@ -260,6 +260,20 @@ def split_loads_what_one_revision_cannot_hold(story):
 
 
 @test
+def a_split_push_deletes_a_renamed_file_only_after_it_has_written_the_new_one(story):
+    sh, folder = start(story, REQUEST_BYTES_MAX=200_000)
+    sh.ok("push", write(folder, {f"m/{n}": b"x" * 150_000 for n in range(3)}), "app", "-split")
+    for old, new in ("m", "z"), ("z", "a"):  # the order of the keys must not matter
+        (folder / old).rename(folder / new)
+        result = sh.json("push", str(folder), "app", "-split", "-delete")
+        expect(result["first_revision"] < result["revision"], result)
+        for at in range(result["first_revision"], result["revision"] + 1):
+            keys = sh.ok("scan", "app/", "-keys-only", "-rev", str(at)).decode().split()
+            expect({key[-1] for key in keys} == set("012"), "revision", at, "has only", keys)
+        expect(keys == [f"app/{new}/{n}" for n in range(3)], keys)
+
+
+@test
 def a_split_push_that_stops_midway_says_so(story):
     sh, folder = start(story)
     relay = Relay(story, sh.address)
