@@ -231,6 +231,39 @@ static const char *set_revisions(struct cli_flags *flags, const char *text) {
                                                                                       : wanted;
 }
 
+struct bytes cli_take_host_name(const char **names) {
+    const char *name = *names;
+    size_t len = strcspn(name, ",");
+    *names = name[len] == ',' ? name + len + 1 : NULL;
+    return bytes_of(name, len);
+}
+
+static bool lists_host(const char *names, struct bytes name) {
+    while (names != NULL)
+        if (bytes_equal(cli_take_host_name(&names), name))
+            return true;
+    return false;
+}
+
+/* An empty or repeated name usually stands for a host that was meant to be required. */
+static const char *set_hosts(struct cli_flags *flags, const char *text) {
+    const char *wanted = "a number of hosts, or distinct names with commas, as in web-1,web-2";
+    bool is_number = text[strspn(text, "+-0123456789")] == '\0';
+    if (flags->host_names != NULL || (!is_number && flags->hosts_min != 0))
+        return "given once, with all names, as in web-1,web-2";
+    if (is_number)
+        return take_number(text, &flags->hosts_min, wanted);
+    if (strpbrk(text, "/ \t\r\n") != NULL)
+        return wanted;
+    for (const char *rest = text; rest != NULL; flags->hosts_min++) {
+        const struct bytes name = cli_take_host_name(&rest);
+        if (name.len == 0 || lists_host(rest, name))
+            return wanted;
+    }
+    flags->host_names = text;
+    return NULL;
+}
+
 /* ---- The table ----------------------------------------------------------------------------- */
 
 /* Most flags only store their value in one field. _Generic checks the type of that field. */
@@ -373,8 +406,9 @@ static const struct {
     [CLI_FLAG_HOSTNAME] = {{"hostname", "NAME", NULL,
                             "with -report: use this name; default: the host name"},
                            TEXT(host_name, "a name")},
-    [CLI_FLAG_HOSTS] = {{"hosts", "N", NULL, "with -wait: require at least N hosts (1)"},
-                        NUMBER(hosts_min, "a number of hosts")},
+    [CLI_FLAG_HOSTS] = {{"hosts", "N|NAMES", NULL,
+                         "with -wait: require N hosts (1), or these: web-1,web-2"},
+                        .set = set_hosts},
     [CLI_FLAG_SPLIT] = {{"split", NULL, NULL,
                          "use several revisions if the changes do not fit in one"},
                         SWITCH(may_split)},

@@ -151,8 +151,9 @@ struct cli_flags {
     const char *check; /* a shell command; NULL: none */
     bool is_once;
     bool reports;
-    const char *host_name; /* NULL: not given */
-    int64_t hosts_min;     /* when given */
+    const char *host_name;  /* NULL: not given */
+    int64_t hosts_min;      /* when given: the number, or how many names there are */
+    const char *host_names; /* separated by commas; NULL: -hosts gave none */
     bool may_split;
     uint64_t exec_timeout_ms; /* 0: none, or not given */
     bool allows_plaintext;
@@ -199,5 +200,8 @@ void cli_flags_read_variables(struct cli_flags *flags);
 MUST_USE bool cli_flags_parse(size_t count, const char *const *words, struct cli_flags *ret_flags,
                               const char **ret_arguments, size_t *ret_argument_count,
                               char *ret_error, size_t error_size);
+
+/* Takes the first name from a list like `host_names`, which becomes NULL after the last one. */
+struct bytes cli_take_host_name(const char **names);
 
 #endif

@@ -44,6 +44,7 @@ static enum cli_exit merge(struct mirror_hosts *all, struct cli_pager *pager) {
         if (at == all->count || !bytes_equal(all->hosts[at]->key, item->key))
             insert(all, at, item->key);
         all->hosts[at]->report = item->lease != 0 ? mirror_report_decode(item->value) : unleased;
+        all->hosts[at]->mod_revision = item->mod_revision;
     }
 }
 

@@ -12,7 +12,10 @@ struct mirror_host {
     struct bytes prefix; /* these two are parts of the key */
     struct bytes name;
     struct mirror_report report;
-    enum mirror_state verdict; /* for the caller; at first MIRROR_PENDING */
+    int64_t mod_revision; /* at which the report was written */
+    /* The caller sets these, for mirror_tally(). */
+    enum mirror_state verdict; /* at first MIRROR_PENDING */
+    bool is_ignored;
 };
 
 /* It starts zeroed. The caller closes `arena` at the end. */

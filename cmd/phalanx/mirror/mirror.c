@@ -63,10 +63,13 @@ static void report(struct mirror *m, enum mirror_state state, const char *output
                                        .revision = m->reader.known.last_change,
                                        .target_revision = m->reader.source.last_change,
                                        .key_count = m->reader.folder_key_count,
-                                       .cluster_id = m->reader.source.cluster_id};
+                                       .cluster_id = m->reader.source.cluster_id,
+                                       .verdict_at_ms = clock_unix_ms()};
     m->report.lacks_slash = m->reader.folder.len > strlen(m->tree.prefix);
     m->report.neighbor_count = m->reader.key_count - m->reader.folder_key_count;
     cli_tail_add_line(&m->report.output, output);
+    if (state == MIRROR_REJECTED)
+        mirror_rejection_describe(&m->rejection, &m->report);
     mirror_reporter_set(m->reporter, &m->report);
 }
 

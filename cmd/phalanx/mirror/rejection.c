@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* The first line is the hash in hexadecimal digits. The check's output follows. */
@@ -34,10 +35,12 @@ static void announce(const struct mirror_rejection *r, int64_t revision) {
 
 static void load(struct mirror_rejection *r) {
     char text[FILE_BYTES_MAX] = "", *rest = NULL;
+    struct stat info;
     int fd = openat(r->tree->state, FILE_NAME, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return;
     r->is_stored = read(fd, text, sizeof text - 1) >= 0;
+    r->checked_at_ms = fstat(fd, &info) == 0 ? (uint64_t)info.st_mtime * 1000 : 0;
     (void)close(fd);
     r->hash = strtoull(text, &rest, 16);
     r->output.text[0] = '\0';
@@ -60,11 +63,13 @@ bool mirror_rejection_applies(struct mirror_rejection *r, int64_t revision) {
         cli_error("mirror: an earlier check of these files ended with:\n%s", r->output.text);
         announce(r, revision);
     }
+    r->is_reused = true;
     return true;
 }
 
 void mirror_rejection_add(struct mirror_rejection *r, int64_t revision) {
     char text[FILE_BYTES_MAX];
+    r->checked_at_ms = clock_unix_ms();
     if (r->tree->has_changed) { /* otherwise, checking again exposes nothing */
         r->hash = hash_of_update(r);
         (void)snprintf(text, sizeof text, "%016" PRIx64 "\n%s", r->hash, r->output.text);
@@ -78,12 +83,20 @@ void mirror_rejection_add(struct mirror_rejection *r, int64_t revision) {
 
 void mirror_rejection_postpone(struct mirror_rejection *r, int64_t revision) {
     r->hash = hash_of_update(r);
+    r->checked_at_ms = clock_unix_ms();
     r->pause_ms = r->pause_ms != 0 ? least(2 * r->pause_ms, PAUSE_MS_MAX) : PAUSE_MS_MIN;
     r->retry_at_ms = clock_ms() + r->pause_ms;
     announce(r, revision);
     cli_error("mirror: the check did not finish, so it runs again in %" PRIu64
               " s, or at the next start",
               r->pause_ms / 1000);
+}
+
+void mirror_rejection_describe(const struct mirror_rejection *r, struct mirror_report *report) {
+    report->verdict_at_ms = r->checked_at_ms;
+    report->is_stored = r->is_reused;
+    if (r->is_stored)
+        mirror_tree_state_path(r->tree, FILE_NAME, report->rejection_file);
 }
 
 bool mirror_rejection_is_lifted(const struct mirror_rejection *r) {

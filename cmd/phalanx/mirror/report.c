@@ -2,9 +2,15 @@
 
 #include "base/check.h"
 
+#include <ctype.h>
 #include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+bool mirror_state_is_result(enum mirror_state state) {
+    return state == MIRROR_LOADED || state == MIRROR_REJECTED || state == MIRROR_RELOAD_FAILED ||
+           state == MIRROR_FAILED;
+}
 
 const char *mirror_missing_slash(const char *prefix) {
     return prefix[0] == '\0' || prefix[strlen(prefix) - 1] == '/' ? "" : "/";
@@ -29,6 +35,15 @@ static bool take_number(struct json_object *object, const char *name, int64_t *r
     return true;
 }
 
+/* `push` prints the path inside a command, where control characters cannot be escaped. */
+static void take_path(struct json_object *object, const char *name,
+                      char ret_path[static PATH_MAX]) {
+    (void)snprintf(ret_path, PATH_MAX, "%s", text_field(object, name));
+    for (char *c = ret_path; *c != '\0'; c++)
+        if (iscntrl((unsigned char)*c))
+            *c = '?';
+}
+
 static bool take_fields(struct json_object *object, struct mirror_report *report) {
     for (enum mirror_state state = MIRROR_PENDING; state < MIRROR_VANISHED; state++)
         if (strcmp(mirror_state_name(state), text_field(object, "state")) == 0)
@@ -36,6 +51,9 @@ static bool take_fields(struct json_object *object, struct mirror_report *report
     report->lacks_slash = take_number(object, "neighbor_keys", &report->neighbor_count);
     report->cluster_id = strtoull(text_field(object, "cluster_id"), NULL, 16);
     cli_tail_add_line(&report->output, text_field(object, "output"));
+    report->verdict_at_ms = json_object_get_uint64(json_object_object_get(object, "verdict_at_ms"));
+    report->is_stored = json_object_get_boolean(json_object_object_get(object, "stored"));
+    take_path(object, "rejection_file", report->rejection_file);
     return report->state != MIRROR_UNKNOWN && take_number(object, "revision", &report->revision) &&
            take_number(object, "target_revision", &report->target_revision) &&
            take_number(object, "keys", &report->key_count);

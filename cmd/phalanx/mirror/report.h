@@ -4,12 +4,15 @@
 #define PHALANX_CLI_MIRROR_REPORT_H
 
 #include "base/bounds.h"
+#include "base/text.h"
 #include "phalanx/keys/capture.h"
+
+#include <limits.h>
 
 #define MIRROR_REPORTS ".phalanx-mirrors/"
 
-/* JSON takes up to six bytes for one of the output. */
-#define MIRROR_REPORT_BYTES_MAX (256 + 6 * CLI_TAIL_BYTES_MAX)
+/* JSON takes up to six bytes for one byte of text. */
+#define MIRROR_REPORT_BYTES_MAX (512 + 6 * (CLI_TAIL_BYTES_MAX + PATH_MAX))
 
 enum mirror_state {
     MIRROR_UNKNOWN, /* a reader does not understand the report */
@@ -20,6 +23,7 @@ enum mirror_state {
     MIRROR_FAILED,    /* a file could not be written */
     MIRROR_DUPLICATE, /* two mirrors use this key, so either could hide the other's failure */
     MIRROR_VANISHED,  /* a reader has seen the report disappear */
+    MIRROR_MISSING,   /* -hosts names the host, but a reader has seen no report */
 };
 
 struct mirror_report {
@@ -33,9 +37,16 @@ struct mirror_report {
     int64_t neighbor_count; /* of those keys */
     uint64_t cluster_id;
     struct cli_tail output;
+    /* Mirrors of 2.7 leave the rest out. */
+    uint64_t verdict_at_ms;        /* when the state began: Unix time on the host; 0: unknown */
+    bool is_stored;                /* the state repeats the verdict of an earlier check */
+    char rejection_file[PATH_MAX]; /* deleting it causes a new check; empty: there is none */
 };
 
 const char *mirror_state_name(enum mirror_state state);
+
+/* Whether the state tells how an update has ended. */
+bool mirror_state_is_result(enum mirror_state state);
 
 /* Returns the slash that makes a prefix a folder, or "" if it needs none. */
 const char *mirror_missing_slash(const char *prefix);
@@ -53,6 +64,10 @@ struct bytes mirror_report_encode(const struct mirror_report *report,
 
 /* Accepts any bytes. What is not a report has the state MIRROR_UNKNOWN. */
 struct mirror_report mirror_report_decode(struct bytes value);
+
+/* Returns the age of the verdict, such as "3 min", or "-" if it is unknown. */
+const char *mirror_report_age(const struct mirror_report *report,
+                              char memory[static TEXT_DURATION_BYTES]);
 
 /* Prints the state as the rest of a line on stdout, and below it the output, escaped. */
 void mirror_report_print(const struct mirror_report *report);

@@ -1,4 +1,5 @@
 /* Writes reports. report.c reads them with json-c, whose names clash with those of base/json.h. */
+#include "os/clock.h"
 #include "phalanx/mirror/report.h"
 #include "phalanx/output/output.h"
 
@@ -17,6 +18,7 @@ static const struct {
     [MIRROR_FAILED] = {"failed", "failed to write", true},
     [MIRROR_DUPLICATE] = {"duplicate", "duplicate name", false},
     [MIRROR_VANISHED] = {"vanished", "vanished", false},
+    [MIRROR_MISSING] = {"missing", "missing", false},
 };
 
 const char *mirror_state_name(enum mirror_state state) {
@@ -32,6 +34,12 @@ void mirror_report_put_fields(const struct mirror_report *report, struct json *j
         json_i64(json, "neighbor_keys", report->neighbor_count);
     json_hex(json, "cluster_id", report->cluster_id);
     json_text(json, "output", report->output.text);
+    if (report->verdict_at_ms != 0)
+        json_u64(json, "verdict_at_ms", report->verdict_at_ms);
+    if (report->is_stored)
+        json_bool(json, "stored", true);
+    if (report->rejection_file[0] != '\0')
+        json_text(json, "rejection_file", report->rejection_file);
 }
 
 struct bytes mirror_report_encode(const struct mirror_report *report,
@@ -43,6 +51,14 @@ struct bytes mirror_report_encode(const struct mirror_report *report,
     json_close(&json, '}');
     CHECK(!w.is_cut);
     return bytes_of(memory, w.len);
+}
+
+const char *mirror_report_age(const struct mirror_report *report,
+                              char memory[static TEXT_DURATION_BYTES]) {
+    uint64_t now_ms = clock_unix_ms();
+    if (report->verdict_at_ms == 0)
+        return "-";
+    return text_print_duration(memory, now_ms - least(report->verdict_at_ms, now_ms));
 }
 
 void mirror_report_print(const struct mirror_report *report) {

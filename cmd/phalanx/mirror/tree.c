@@ -111,10 +111,17 @@ bool mirror_tree_keep_open(struct mirror_tree *tree) {
     return is_open;
 }
 
+void mirror_tree_state_path(const struct mirror_tree *tree, const char *name,
+                            char ret_path[static PATH_MAX]) {
+    char *root = realpath(tree->path, NULL);
+    (void)snprintf(ret_path, PATH_MAX, "%s/%s/%s", root ? root : tree->path, tree->state_name,
+                   name);
+    free(root);
+}
+
 void mirror_tree_print_state_path(const struct mirror_tree *tree, const char *name) {
-    char root[PATH_MAX], path[2 * PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/%s/%s", realpath(tree->path, root) ? root : tree->path,
-                   tree->state_name, name);
+    char path[PATH_MAX];
+    mirror_tree_state_path(tree, name, path);
     cli_print_shell_word(stderr, bytes_of_text(path));
     (void)putc('\n', stderr);
 }

@@ -9,6 +9,8 @@
 #include "base/failure.h"
 #include "phalanx/mirror/manifest.h"
 
+#include <limits.h>
+
 struct mirror_tree {
     const char *path;
     const char *prefix;
@@ -49,7 +51,10 @@ void mirror_tree_close(struct mirror_tree *tree);
 bool mirror_tree_is_in_place(const struct mirror_tree *tree);
 bool mirror_tree_keep_open(struct mirror_tree *tree);
 
-/* Ends a message on stderr with the absolute path of a state file, quoted for a shell. */
+/* The absolute path of a state file. The second function ends a message on stderr with that path,
+ * quoted for a shell. */
+void mirror_tree_state_path(const struct mirror_tree *tree, const char *name,
+                            char ret_path[static PATH_MAX]);
 void mirror_tree_print_state_path(const struct mirror_tree *tree, const char *name);
 
 /* An update takes these steps in order, and may skip to its end. A full update stages all keys of a

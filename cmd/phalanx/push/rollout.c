@@ -3,9 +3,10 @@
 #include "base/prefix.h"
 #include "os/clock.h"
 #include "phalanx/client/wait.h"
+#include "phalanx/mirror/tally.h"
 #include "phalanx/output/output.h"
+#include "phalanx/push/verdicts.h"
 
-#include <inttypes.h>
 #include <poll.h>
 
 #define PAUSE_MS 50 /* between two reads, so that a burst of reports causes few */
@@ -13,12 +14,15 @@
 /* A watch at a partitioned member stays silent, so the reports are also read at this interval. */
 #define RECHECK_MS 5000
 
-struct tally {
-    size_t loaded;
-    size_t failed;
-    size_t pending;
-    int64_t missing; /* to reach -hosts */
-};
+static enum cli_exit read_reports(struct push_rollout *r, const char *command) {
+    const struct bytes pushed = bytes_of_text(r->pushed->folder->prefix);
+    enum cli_exit end = mirror_hosts_read(&r->all, r->caller, command, r->scope);
+    for (size_t i = 0; i < r->all.count; i++) {
+        struct mirror_host *host = r->all.hosts[i];
+        host->is_ignored = !has_prefix(host->prefix, pushed) && !has_prefix(pushed, host->prefix);
+    }
+    return end;
+}
 
 /* Mirrors of a parent folder get the pushed files too. So this reads the reports of the outermost
  * folder that the user has permission for. */
@@ -33,19 +37,14 @@ enum cli_exit push_rollout_begin(struct push_rollout *r, struct cli_caller *call
         rest = strchr(rest, '/') + 1;
         (void)snprintf(r->scope, sizeof r->scope, "%.*s", (int)(rest - own), own);
         cli_caller_expect(caller, *rest != '\0' ? RPC_PERMISSION_DENIED : RPC_OK);
-        enum cli_exit end =
-            mirror_hosts_read(&r->all, caller, "push: nothing was changed", r->scope);
+        enum cli_exit end = read_reports(r, "push: nothing was changed");
+        r->start_revision = r->all.revision;
         if (*rest == '\0' || cli_caller_code(caller) != RPC_PERMISSION_DENIED)
             return end;
     }
 }
 
 /* ---- Whether a report is about the pushed content -------------------------------------------- */
-
-static bool is_concerned(const struct push_rollout *r, const struct mirror_host *host) {
-    const struct bytes pushed = bytes_of_text(r->pushed->folder->prefix);
-    return has_prefix(host->prefix, pushed) || has_prefix(pushed, host->prefix);
-}
 
 /* Fails if the keys at this later revision no longer equal the folder. Other keys may change. */
 static enum cli_exit verify_later(struct push_rollout *r, int64_t revision) {
@@ -97,6 +96,10 @@ static enum cli_exit judge(struct push_rollout *r, const struct mirror_host *hos
     const struct mirror_report *report = &host->report;
     enum cli_exit end = CLI_EXIT_OK;
     bool counts = true;
+    if (report->state == MIRROR_VANISHED && mirror_state_is_result(host->verdict)) {
+        *ret_verdict = host->verdict; /* a host may shut down while others are still loading */
+        return CLI_EXIT_OK;
+    }
     if (report->state == MIRROR_UNKNOWN || report->state == MIRROR_DUPLICATE ||
         report->state == MIRROR_VANISHED) {
         *ret_verdict = report->state;
@@ -123,59 +126,8 @@ static enum cli_exit judge(struct push_rollout *r, const struct mirror_host *hos
 
 /* ---- Waiting --------------------------------------------------------------------------------- */
 
-static void print_verdict(const struct push_rollout *r, const struct mirror_host *host) {
-    bool is_late = host->verdict == MIRROR_PENDING;
-    if (r->pushed->flags->is_json) {
-        struct mirror_host shown = *host;
-        struct json json = cli_json_begin();
-        shown.report.state = host->verdict;
-        mirror_host_put_fields(&shown, &json);
-        cli_json_end(&json);
-        return;
-    }
-    cli_print_escaped(stdout, host->name);
-    if (!bytes_equal(host->prefix, bytes_of_text(r->pushed->folder->prefix))) {
-        printf(" (");
-        cli_print_escaped(stdout, host->prefix);
-        putchar(')');
-    }
-    printf(": %s", is_late ? "no verdict in time; its last report: " : "");
-    mirror_report_print(&host->report);
-}
-
-/* A host that mirrors several of the folders counts once toward -hosts. */
-static bool is_first_of_name(const struct push_rollout *r, size_t index) {
-    struct mirror_host *const *hosts = r->all.hosts;
-    for (size_t i = 0; i < index; i++)
-        if (bytes_equal(hosts[i]->name, hosts[index]->name) && is_concerned(r, hosts[i]))
-            return false;
-    return true;
-}
-
-static int64_t hosts_min(const struct push_rollout *r) {
-    return r->pushed->flags->hosts_min > 0 ? r->pushed->flags->hosts_min : 1;
-}
-
-static struct tally count_verdicts(const struct push_rollout *r) {
-    struct tally tally = {.missing = hosts_min(r)};
-    for (size_t i = 0; i < r->all.count; i++) {
-        enum mirror_state verdict = r->all.hosts[i]->verdict;
-        if (!is_concerned(r, r->all.hosts[i]))
-            continue;
-        if (verdict == MIRROR_LOADED)
-            tally.loaded++;
-        else if (verdict == MIRROR_PENDING || verdict == MIRROR_UNKNOWN)
-            tally.pending++;
-        else
-            tally.failed++;
-        if (tally.missing > 0 && is_first_of_name(r, i))
-            tally.missing--;
-    }
-    return tally;
-}
-
 static enum cli_exit update_verdicts(struct push_rollout *r) {
-    enum cli_exit end = mirror_hosts_read(&r->all, r->caller, "push", r->scope);
+    enum cli_exit end = read_reports(r, "push");
     if (end == CLI_EXIT_OK && r->all.cluster_id != r->pushed->cluster_id) {
         cli_error("push: the cluster was restored or replaced after this push; push again");
         return CLI_EXIT_ERROR;
@@ -183,61 +135,34 @@ static enum cli_exit update_verdicts(struct push_rollout *r) {
     for (size_t i = 0; end == CLI_EXIT_OK && i < r->all.count; i++) {
         struct mirror_host *host = r->all.hosts[i];
         enum mirror_state verdict = host->verdict;
-        if (is_concerned(r, host))
+        if (!host->is_ignored)
             end = judge(r, host, &verdict);
         if (end != CLI_EXIT_OK || verdict == host->verdict)
             continue;
         host->verdict = verdict;
         if (verdict != MIRROR_PENDING)
-            print_verdict(r, host);
+            push_print_verdict(r, host);
     }
     (void)cli_output_flush(); /* cli_run() reports a failure */
     return end;
 }
 
-static enum cli_exit conclude(const struct push_rollout *r, struct tally tally) {
-    const char *prefix = r->pushed->folder->prefix;
-    size_t total = tally.loaded + tally.failed + tally.pending;
-    if (tally.loaded == total && tally.missing == 0) {
-        if (!r->pushed->flags->is_json)
-            printf("%zu of %zu hosts loaded the files\n", total, total);
-        return CLI_EXIT_OK;
-    }
-    for (size_t i = 0; i < r->all.count; i++)
-        if (r->all.hosts[i]->verdict == MIRROR_PENDING && is_concerned(r, r->all.hosts[i]))
-            print_verdict(r, r->all.hosts[i]);
-    (void)cli_output_flush();
-    if (total == 0)
-        cli_error("push: the keys are stored, but no host reports for %s; run the mirrors with "
-                  "-report, and check their logs",
-                  prefix);
-    else if (tally.loaded < total)
-        cli_error("push: the keys are stored, but %zu of %zu hosts have not loaded the files",
-                  total - tally.loaded, total);
-    else
-        cli_error("push: the keys are stored, but only %" PRId64 " of the %" PRId64
-                  " required hosts report for %s",
-                  hosts_min(r) - tally.missing, hosts_min(r), prefix);
-    return tally.failed > 0 ? CLI_EXIT_ERROR : CLI_EXIT_GAVE_UP;
-}
-
 enum cli_exit push_rollout_wait(struct push_rollout *r) {
     uint64_t give_up_at_ms = clock_ms() + r->pushed->flags->wait_ms;
-    struct tally tally = count_verdicts(r);
+    struct mirror_tally tally = mirror_tally(&r->all, r->pushed->flags);
     (void)cli_output_flush();
     if (tally.missing > 0)
-        cli_error("push: waiting for hosts that run `phalanx mirror -report`: %" PRId64
-                  " of %" PRId64 " so far",
-                  hosts_min(r) - tally.missing, hosts_min(r));
+        cli_error("push: waiting for hosts that run `phalanx mirror -report`: %zu of %zu so far",
+                  tally.total, tally.total + tally.missing);
     for (;;) {
         enum cli_exit end = update_verdicts(r);
         if (end != CLI_EXIT_OK && end != CLI_EXIT_UNAVAILABLE &&
             cli_caller_code(r->caller) != RPC_OUT_OF_RANGE)
             return end;
-        tally = count_verdicts(r);
-        bool is_settled = tally.pending == 0 && (tally.missing == 0 || tally.failed > 0);
+        tally = mirror_tally(&r->all, r->pushed->flags);
+        bool is_settled = !tally.has_undecided_mirror && (tally.missing == 0 || tally.failed > 0);
         if ((end == CLI_EXIT_OK && is_settled) || clock_ms() >= give_up_at_ms)
-            return conclude(r, tally);
+            return push_conclude(r);
         const struct rpc_watch_request changes = {bytes_of_text(r->scope), true,
                                                   .from = r->all.revision + 1};
         if (end == CLI_EXIT_OK) /* after a failure, the next read fails too */

@@ -11,6 +11,7 @@ struct push_rollout {
     struct cli_caller *caller;
     char scope[KEY_BYTES_MAX + 1]; /* the prefix of the reports that are read */
     struct mirror_hosts all;
+    int64_t start_revision; /* of the store, before the push wrote */
     int64_t equal_revision; /* a later revision at which the keys still equal the folder */
     struct {
         struct bytes prefix;
