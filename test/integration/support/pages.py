@@ -15,6 +15,7 @@ import os
 import pathlib
 import random
 import re
+import shlex
 import signal
 import socket
 import subprocess
@@ -109,7 +110,7 @@ class Session:
         (self.directory / "build/bin").mkdir(parents=True)
         (self.directory / "build/bin/phalanx").symlink_to(os.path.abspath(CLI))
         server = self.directory / "build/bin/phalanx-server"
-        server.write_text(f'#!/bin/sh\nexec {" ".join(DIE_WITH_US)} {os.path.abspath(SERVER)} "$@"\n')
+        server.write_text(f'#!/bin/sh\nexec {" ".join(DIE_WITH_US)} {shlex.quote(os.path.abspath(SERVER))} "$@"\n')
         server.chmod(0o755)
         (self.directory / "build/bin/phalanx-etcd").symlink_to(ROOT / "cmd/phalanx-etcd")
         for folder in ("proto", "scripts"):
