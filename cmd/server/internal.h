@@ -242,6 +242,9 @@ struct rpc_handlers server__handlers(struct server *s);
 /* status.c */
 void server__tell_member(struct server *s, const struct node_status *status);
 void server__publish_status(void *context, const struct node_status *status);
+/* The replica publishes its status only every few milliseconds. This updates what writes change in
+ * it. Call it before a response leaves, because the client may ask for the status next. */
+void server__publish_progress(struct server *s);
 void server__read_status(void *context, struct node_status *ret_status); /* from any thread */
 
 /* report.c; for the rooms that answer with it */

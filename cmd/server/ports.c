@@ -93,18 +93,18 @@ static void port_install_done(void *context, struct replica_install *install, en
 
 static void port_reply(void *context, struct replica_request *request,
                        const struct kv_response *response) {
-    (void)context; /* the call knows its server */
+    server__publish_progress(context);
     if (kv_request_is_write(request->request) || !refuse_if_revoked(request))
         server__reply(request, response);
 }
 
 static void port_history(void *context, struct replica_history *history) {
-    (void)context; /* it knows its watch runner */
+    server__publish_progress(context);
     watch_runner_take(history);
 }
 
 static void port_caught_up(void *context, struct replica_catch_up *catch_up) {
-    (void)context; /* it knows its forwarder */
+    server__publish_progress(context);
     forwarder_caught_up(catch_up);
 }
 
@@ -174,6 +174,10 @@ static size_t take_tokens(void *context, uint8_t *data, size_t capacity) {
 
 static void on_tokens(void *context, struct bytes bytes) {
     auth_uses_merge(((struct server *)context)->auth, clock_ms(), bytes);
+}
+
+static void on_space_changed(void *context) {
+    ((struct server *)context)->reporter.due_ms = 0; /* the report decides whether puts fit */
 }
 
 static void on_peer_found(void *context, const char *name) {
@@ -276,6 +280,7 @@ struct peers_handlers server__peers_handlers(struct server *s) {
                                    .on_bootstrap = on_bootstrap,
                                    .take_tokens = take_tokens,
                                    .on_tokens = on_tokens,
+                                   .on_space_changed = on_space_changed,
                                    .on_invited = on_invited,
                                    .on_outside = on_outside,
                                    .on_removed = on_removed,

@@ -281,6 +281,7 @@ static void run_replica(struct server *s, struct replica_events *events) {
         run_with_backup(s, at_ms, events);
     else
         replica_run(s->replica, clock_ms(), events);
+    server__publish_progress(s);
     forwarder_flush(s->forwarder);
     readers_run(s->readers, s->replica, s->replica_state);
 }

@@ -66,6 +66,14 @@ void server__publish_status(void *context, const struct node_status *status) {
         s->last_leader = is.leader;
 }
 
+void server__publish_progress(struct server *s) {
+    if (replica_meta(s->replica)->applied_index == s->status.applied_index)
+        return;
+    CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
+    replica_fill_progress(s->replica, &s->status);
+    CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
+}
+
 /* ---- Read by other threads ------------------------------------------------------------------- */
 
 static struct node_watches read_watches(struct server *s) {

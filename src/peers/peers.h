@@ -58,6 +58,8 @@ struct peers_handlers {
      * member tells. */
     size_t (*take_tokens)(void *context, uint8_t *data, size_t capacity);
     void (*on_tokens)(void *context, struct bytes bytes);
+    /* A peer reports that it has run out of space, or has space again. May be NULL. */
+    void (*on_space_changed)(void *context);
     /* A member of a cluster with committed entries invites this blank node to join. */
     void (*on_invited)(void *context, uint64_t cluster_id);
     /* By the configuration at `index` this node is not a member. */

@@ -74,9 +74,17 @@ static void take_pong(struct peers_link *link, uint64_t token) {
     peers__probe_answered(link, token);
 }
 
-static void take_digest(struct peers_peer *peer, struct bytes bytes) {
-    if (digest_decode(bytes, &peer->digest) == STATUS_OK)
-        peer->digest_ms = clock_ms();
+static void take_digest(struct peers_link *link, struct bytes bytes) {
+    const struct peers_handlers *handlers = &link->peers->config.handlers;
+    struct node_digest *digest = &link->peer->digest;
+    bool was_full = digest->disk_is_full;
+    bool needed_compaction = digest->needs_compaction;
+    if (digest_decode(bytes, digest) != STATUS_OK)
+        return;
+    link->peer->digest_ms = clock_ms();
+    if ((digest->disk_is_full != was_full || digest->needs_compaction != needed_compaction) &&
+        handlers->on_space_changed)
+        handlers->on_space_changed(handlers->context);
 }
 
 void peers__take_talk(struct peers_link *link, enum peers_note note, struct bytes bytes) {
@@ -84,7 +92,7 @@ void peers__take_talk(struct peers_link *link, enum peers_note note, struct byte
     bool has_token = note == PEERS_PING || note == PEERS_PONG;
     uint64_t token = has_token ? wire_get_u64(&r) : 0;
     if (note == PEERS_DIGEST)
-        take_digest(link->peer, bytes);
+        take_digest(link, bytes);
     else if (note == PEERS_PROFILE)
         peers__profile_take(link->peer, bytes);
     else if (note == PEERS_FINDINGS)

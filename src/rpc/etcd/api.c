@@ -9,16 +9,6 @@ static struct rpc__etcd_member member_of(struct rpc_server *server) {
                                      server->ports[0].has_scheme[true]};
 }
 
-/* Clients see to it that the revisions in a node's headers never go back. The published status is a
- * little behind the answers. */
-static int64_t note_revision(struct rpc_server *server, int64_t revision) {
-    _Atomic int64_t *told = &rpc__etcd_of(server)->revision;
-    int64_t newest = atomic_load_explicit(told, memory_order_relaxed);
-    while (newest < revision && !atomic_compare_exchange_weak(told, &newest, revision))
-        ;
-    return newest < revision ? revision : newest;
-}
-
 static const struct rpc__error not_at_learner = {GRPC_STATUS_FAILED_PRECONDITION,
                                                  "etcdserver: rpc not supported for learner"};
 
@@ -65,7 +55,6 @@ static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
 grpc_slice rpc__etcd_encode_for(struct rpc_server *server, const struct rpc__method *method,
                                 const struct kv_response *response) {
     struct rpc__etcd_member member = member_of(server);
-    (void)note_revision(server, response->revision);
     return rpc__etcd_encode(method, &member, response);
 }
 
@@ -127,13 +116,12 @@ static void read_status(struct rpc_call *call, struct node_status *ret_status) {
     struct rpc_server *server = call->queue->server;
     *ret_status = (struct node_status){0};
     server->handlers.on_status(server->handlers.context, ret_status);
-    ret_status->revision = note_revision(server, ret_status->revision);
 }
 
 int64_t rpc__etcd_revision(struct rpc_server *server) {
     struct node_status status = {0};
     server->handlers.on_status(server->handlers.context, &status);
-    return note_revision(server, status.revision);
+    return status.revision;
 }
 
 /* Unlike most requests, this one is not forwarded: it asks this very node to step down. */

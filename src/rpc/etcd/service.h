@@ -18,7 +18,6 @@ struct rpc__etcd_limits {
 
 struct rpc__etcd {
     struct rpc__etcd_limits limits;
-    _Atomic int64_t revision; /* the newest that a response has carried */
 };
 
 struct rpc__etcd *rpc__etcd_of(const struct rpc_server *server);
