@@ -415,4 +415,6 @@ void server__read_report(void *context, struct node_report *ret_report) {
     /* Names of keys are data. The status has no password, and so cannot tell who may read them. */
     ret_report->load.hides_prefixes = !s->settings->shows_keys || auth_is_enabled(s->auth);
     ret_report->protections = protections_of(s->settings, auth_is_enabled(s->auth));
+    ret_report->health_successes_total = gateway_health_successes_total();
+    ret_report->health_failures_total = gateway_health_failures_total();
 }

@@ -20,6 +20,10 @@ static void put_server(struct text_writer *w, const struct debug_view *view) {
                  s->role == NODE_LEADER);
     debug__gauge(w, "etcd_server_proposals_pending", "Uncommitted log entries on the leader.",
                  debug__pending(s));
+    debug__counter(w, "etcd_server_health_success", "Healthy responses of etcd's /health.",
+                   view->report.health_successes_total);
+    debug__counter(w, "etcd_server_health_failures", "Unhealthy responses of etcd's /health.",
+                   view->report.health_failures_total);
 }
 
 static void put_identity(struct text_writer *w, const struct debug_view *view) {
