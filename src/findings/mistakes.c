@@ -9,9 +9,10 @@ void findings__started_alone(struct findings_look *look) {
         findings__find(look, findings__self(look), 0,
                        "%.64s first started without PEERS or SEEDS, and created a cluster of its "
                        "own, which {has|had} %" PRIu32
-                       " of the %zu voters in its settings, and %" PRIu64 " keys",
+                       " of the %zu voters in its settings, and %" PRIu64 " keys%s",
                        status->name, status->voter_count, status->lineage.voters_configured,
-                       status->key_count);
+                       status->key_count,
+ status->voter_count > 1 ? "{: keep all its voters running|}" : "");
 }
 
 void findings__volume_missing(struct findings_look *look) {

@@ -10,6 +10,10 @@
 #define CAUSE false
 #define EFFECT true
 
+/* Advice must be safe in every cluster that can raise the finding, including one with two voters or
+ * with a member down. So it never stops a member without a check. */
+#define ROLLING FINDINGS_ROLLING_RESTART
+
 /* clang-format off */
 const struct findings_rule findings__rules[] = {
     /* name, severity, judge, is_effect, shows after and stays for (seconds), section, figure,
@@ -21,15 +25,18 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxDiskFull",           CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "disk_full",           findings__disk_full,
         "extend the volume, or delete keys and compact; `phalanx du` lists the largest"},
     {"PhalanxDamage",             CRITICAL, ITSELF, CAUSE,    0,   0, "timeline", "",                    findings__damage,
-        "let the node repair itself, and replace the disk if the corruption recurs"},
+        "let the node repair itself. If the corruption recurs, replace the disk, but only while "
+        "`phalanx ok-to-stop NAME` succeeds"},
     {"PhalanxStartedEmpty",       CRITICAL, ITSELF, CAUSE,    0,   0, "backup",   "",                    findings__replaced,
         "stop all servers (with Helm, set maintenance=true), run `phalanx backup restore URL -cluster ID "
-        "-data-dir DIR -replace` on each, and start them. If that cluster's data is not wanted here, "
+        "-data-dir DIR -replace` on each, and start them. That sets the current keys aside, so first "
+        "`phalanx export` any that you need. If the older cluster's data is not wanted here, "
         "move its folder out of the backup, or set another BACKUP_URL"},
     {"PhalanxArchiveShared",      CRITICAL, ITSELF, CAUSE,    0,   0, "backup",   "",                    findings__archive_shared,
-        "stop one of the two clusters, or give it another BACKUP_URL"},
+        "give one of the two clusters another BACKUP_URL. Or move its clients to the other, "
+        "`phalanx export` the keys that you need, and stop it"},
     {"PhalanxNoFailureLeft",      CRITICAL, LEADER, EFFECT,  10,   0, "topology", "",                    findings__no_failure_left,
-        "restart or replace the unreachable voters now"},
+        "restart or replace the unreachable voters now, and keep all other members running"},
     {"PhalanxCertificatesEnd",    CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "certificates_end_ms", findings__certificates_end,
         "renew the certificate now; no restart is needed"},
     {"PhalanxOneWay",             WARNING,  ITSELF, CAUSE,   20,  60, "matrix",   "rtt_ms",              findings__one_way,
@@ -48,13 +55,15 @@ const struct findings_rule findings__rules[] = {
         "start the other nodes; if they run, use `phalanx member add` and `promote`. To remove "
         "a member of etcd that will never join, see the leader's log"},
     {"PhalanxStartedAlone",       WARNING,  ITSELF, CAUSE,    0,   0, "topology", "",                    findings__started_alone,
-        "keep the node that has your keys running. Stop all others, and then start each of them once "
-        "with --rejoin, which sets its data aside. With PEERS, also run `phalanx member add NAME` and "
-        "`phalanx member promote NAME` for each. If fewer voters are intended, correct PEERS or "
-        "BOOTSTRAP_EXPECT"},
+        "keep the node that has your keys running, and every member of its cluster (see its "
+        "`phalanx members`). Start the missing nodes. Stop only the nodes that show another cluster ID "
+        "in `phalanx status`, and then start each of them once with --rejoin, which sets its data aside. "
+        "With PEERS, also run `phalanx member add NAME` and `phalanx member promote NAME` for each new "
+        "node. If fewer voters are intended, correct PEERS or BOOTSTRAP_EXPECT"},
     {"PhalanxVolumeMissing",      WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__volume_missing,
-        "on one member at a time: stop it, mount its volume, and start it once with --rejoin. If its "
-        "data belongs on the system disk, restart it, or wait a day for this to end"},
+        "on one member at a time, and only after `phalanx ok-to-stop NAME` succeeds: stop it, mount its "
+        "volume, and start it once with --rejoin. If its data belongs on the system disk, restart it, or "
+        "wait a day for this to end"},
     {"PhalanxSlowDisk",           WARNING,  ITSELF, CAUSE,   60,  60, "peers",    "sync_p99_ms",         findings__slow_disk,
         "look for a busy or failing disk"},
     {"PhalanxQuota",              WARNING,  ITSELF, CAUSE,    0,   0, "data",     NODE_QUOTA_FIGURE,     findings__quota,
@@ -74,21 +83,23 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxRefusedRequests",    WARNING,  ITSELF, EFFECT,   0,  60, "peers",    "",                    findings__refused_requests,
         "throttle the client that sends most, or look for a lack of space"},
     {"PhalanxElections",          WARNING,  LEADER, EFFECT,   0,   0, "timeline", "",                    findings__elections,
-        "look for a slow disk, link or machine, or raise ELECTION on every member"},
+        "look for a slow disk, link or machine, or raise ELECTION on every member. " ROLLING},
     {"PhalanxLateReader",         WARNING,  LEADER, EFFECT,   0,  60, "reads",    "",                    findings__late_reader,
         "check its disk and network, or exclude it with `phalanx reads set`"},
     {"PhalanxConnectionsRefused", WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__refused_connections,
-        "find the client responsible, or raise MEMORY_MB or `ulimit -n`"},
+        "find the client responsible, or raise MEMORY_MB or `ulimit -n`. " ROLLING},
     {"PhalanxCertificateFiles",   WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__certificate_files,
         "fix the file that its log names, before the node restarts"},
     {"PhalanxKeyOptional",        WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__key_optional,
-        "remove `none` from CLUSTER_KEY or GOSSIP_KEY on every member"},
+        "once every member lists the key before `none`, and every client uses it, remove `none` from "
+        "CLUSTER_KEY or GOSSIP_KEY. " ROLLING},
     {"PhalanxProtectionDropped",  WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__protection_dropped,
-        "restore the setting; if the change is intended, delete the file protection.NAME in its data directory and restart it"},
+        "restore the setting; if the change is intended, delete the file protection.NAME in its data directory. "
+        ROLLING},
     {"PhalanxAuditLost",          WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__audit_lost,
         "fix the reader of its standard error, or the client whose audit lines have `suppressed`"},
     {"PhalanxKeyRotation",        WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__key_rotation,
-        "finish the rotation, so that every member lists only the new key"},
+        "finish the rotation in the order of docs/tls.md#rotate-the-key; a skipped step disconnects members"},
     {"PhalanxClientCertificates", WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__client_certificates,
         "renew the certificate that `phalanx clients` lists first"},
     {"PhalanxCertificates",       WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "certificates_end_ms", findings__certificates,
@@ -96,17 +107,17 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxManySessions",       WARNING,  LEADER, CAUSE,   60,   0, "peers",    "",                    findings__sessions,
         "find the client that does not reuse its client_id"},
     {"PhalanxRefusedNodes",       WARNING,  ITSELF, CAUSE,    0,   0, "gossip",   "",                    findings__refused_nodes,
-        "shut down the nodes that are no longer used"},
+        "shut down the unused nodes that `phalanx members` does not list"},
     {"PhalanxRefusedMessages",    WARNING,  ITSELF, CAUSE,    0,   0, "gossip",   "",                    findings__refused_messages,
-        "shut down the sender that its log names"},
+        "shut down the sender that its log names. If that is a member, first run `phalanx ok-to-stop NAME`"},
     {"PhalanxRegionHoldsQuorum",  WARNING,  LEADER, CAUSE,   10,   0, "topology", "",                    findings__one_region,
-        "move voters to other regions, or set NODE_REGION to the zone"},
+        "add a voter in another region before you remove one from this region, or set NODE_REGION to the zone"},
     {"PhalanxLeaderMisplaced",    WARNING,  LEADER, EFFECT, 600,   0, "topology", "",                    findings__leader_misplaced,
         "run `phalanx leader`, and then the `transfer-leader` command that it prints"},
     {"PhalanxClocks",             WARNING,  LEADER, CAUSE,   60,   0, "peers",    "",                    findings__clocks,
         "synchronize the clocks with NTP, for example with chronyd"},
     {"PhalanxVersions",           WARNING,  LEADER, CAUSE,    0,   0, "peers",    "version",             findings__versions,
-        "finish the upgrade, one member at a time"},
+        "finish the upgrade. " ROLLING},
 };
 /* clang-format on */
 

@@ -72,6 +72,9 @@ static void check_response(struct doctor *d, const struct doctor_member *m) {
         failure_print(&p->action,
                       "other members are still connected to it: check its ADVERTISE_ADDR, or "
                       "give -addr an address of it that works from this machine");
+    else if (*m->name && has_problem(d, "quorum", NULL))
+        failure_print(&p->action, "start it, or check its log and its network. Keep its data "
+                                  "directory: without a quorum, no member can be replaced");
     else if (*m->name)
         failure_print(&p->action,
                       "start it, or check its log and its network. If it is lost for good, run "

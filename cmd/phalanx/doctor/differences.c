@@ -120,7 +120,7 @@ static void compare_setting(struct doctor *d, const char *name) {
     for (size_t i = 0; i < sizeof shared_settings / sizeof *shared_settings; i++)
         if (strstr(shared_settings[i].names, word)) {
             c.severity = DOCTOR_WARNING;
-            failure_print(&action, "set the same %s on every member, and restart it: %s", name,
+            failure_print(&action, "set the same %s on every member: %s. " FINDINGS_ROLLING_RESTART, name,
                           shared_settings[i].effect);
         }
     for (size_t i = 0; i < d->member_count; i++)
@@ -146,7 +146,7 @@ static void compare_protection(struct doctor *d, enum node_protection protection
     struct comparison c = {.check = "security",
                            .subject = subject,
                            .severity = DOCTOR_WARNING,
-                           .action = "give every member the same keys and TLS settings"};
+                           .action = "give every member the same keys and TLS settings, in the steps of docs/tls.md#turn-it-on-in-a-running-cluster"};
     for (size_t i = 0; i < d->member_count; i++) {
         const struct node_report *report = d->members[i].report;
         if (report && ((report->protections.on | report->protections.off) >> protection & 1))
@@ -165,7 +165,7 @@ static void compare_members(struct doctor *d) {
     struct comparison versions = {.check = "version",
                                   .subject = "version ",
                                   .severity = DOCTOR_WARNING,
-                                  .action = "finish the upgrade, one member at a time"};
+                                  .action = "finish the upgrade. " FINDINGS_ROLLING_RESTART};
     struct comparison keys = {.check = "keys",
                               .subject = "the cluster key ",
                               .severity = DOCTOR_WARNING,
