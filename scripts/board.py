@@ -159,6 +159,11 @@ ROWS = {
         chart("Memory", "bytes", {"{{instance}}": "process_resident_memory_bytes"}, width=6),
         chart("CPU", "none", {"{{instance}}": rate("process_cpu_seconds_total")},
               "In cores.", width=6),
+        chart("CPU throttling", "percent", {
+            "{{instance}}": f"100 * {rate('phalanx_cpu_throttled_period_seconds_total')}",
+        }, "Share of the scheduler's periods. PhalanxCpuStarved", limit=LIMITS["THROTTLED_PERCENT"], width=12),
+        chart("CPU steal time", "percent", {"{{instance}}": f"100 * {rate('phalanx_cpu_steal_seconds_total')}"},
+              "Mean of all CPUs. PhalanxCpuStarved", limit=LIMITS["STEAL_PERCENT"], width=12),
     ],
     "Reads by region": [
         chart("Reads", "rps", {"{{region}}": by_region(rate("phalanx_reads_total"))}),

@@ -1,6 +1,7 @@
 #include "server/caretaker.h"
 
 #include "os/clock.h"
+#include "os/cpu_shortage.h"
 #include "os/logger.h"
 #include "os/signals.h"
 #include "os/worker.h"
@@ -12,6 +13,9 @@
 
 /* Time between two checks of the directory. What is acknowledged in between may be lost. */
 #define DIRECTORY_MS 1000
+
+/* Time between two samples of the CPU counters. */
+#define CPU_SAMPLE_MS 10000
 
 /* How often the log repeats that TLS files are invalid. */
 #define INVALID_MS 60000
@@ -34,6 +38,10 @@ struct caretaker {
     _Atomic uint64_t disk_total_bytes; /* 0: not known */
     _Atomic uint64_t disk_full_in_ms;
     _Atomic bool misses_directory;
+    struct cpu_counters cpu_counters;
+    uint64_t cpu_sampled_at_ms;
+    pthread_mutex_t cpu_mutex;
+    struct node_cpu cpu; /* under `cpu_mutex` */
 };
 
 /* ---- Certificates -------------------------------------------------------------------------- */
@@ -129,6 +137,36 @@ static void look_at_disk(struct caretaker *c) {
     atomic_store(&c->disk_full_in_ms, disk_trend_full_in_ms(&c->disk_trend));
 }
 
+/* ---- The CPU ------------------------------------------------------------------------------- */
+
+static void add_shortage(struct node_cpu_shortage *shortage, uint64_t denied_ms, uint64_t elapsed_ms) {
+    denied_ms = least(denied_ms, elapsed_ms);
+    shortage->total_ms += denied_ms;
+    shortage->percent = denied_ms * 100 / elapsed_ms;
+}
+
+static void sample_cpu(struct caretaker *c) {
+    uint64_t elapsed_ms = clock_ms() - c->cpu_sampled_at_ms;
+    if (elapsed_ms < CPU_SAMPLE_MS)
+        return;
+    const struct cpu_counters counters = cpu_counters_read("");
+    const struct cpu_shortage shortage = cpu_shortage_between(&c->cpu_counters, &counters);
+    c->cpu_counters = counters;
+    c->cpu_sampled_at_ms += elapsed_ms;
+    CHECK(pthread_mutex_lock(&c->cpu_mutex) == 0);
+    add_shortage(&c->cpu.throttled, shortage.throttled_ms, elapsed_ms);
+    add_shortage(&c->cpu.steal, shortage.steal_ms, elapsed_ms);
+    c->cpu.limit_millicores = shortage.limit_millicores;
+    CHECK(pthread_mutex_unlock(&c->cpu_mutex) == 0);
+}
+
+struct node_cpu caretaker_cpu(struct caretaker *c) {
+    CHECK(pthread_mutex_lock(&c->cpu_mutex) == 0);
+    const struct node_cpu cpu = c->cpu;
+    CHECK(pthread_mutex_unlock(&c->cpu_mutex) == 0);
+    return cpu;
+}
+
 /* ---- The thread ---------------------------------------------------------------------------- */
 
 static void *run(void *context) {
@@ -137,6 +175,7 @@ static void *run(void *context) {
         look_at_certificates(c);
         look_at_directory(c);
         look_at_disk(c);
+        sample_cpu(c);
     } while (worker_sleep(&c->worker, DIRECTORY_MS));
     return NULL;
 }
@@ -148,6 +187,9 @@ enum status caretaker_new(const struct credentials *credentials, struct store_di
         return STATUS_NO_MEMORY;
     c->credentials = credentials;
     c->directory = directory;
+    c->cpu_counters = cpu_counters_read("");
+    c->cpu_sampled_at_ms = clock_ms();
+    CHECK(pthread_mutex_init(&c->cpu_mutex, NULL) == 0);
     look_at_certificates(c); /* before anybody asks */
     look_at_disk(c);
     worker_start(&c->worker, "caretaker", run, c);
@@ -159,6 +201,7 @@ void caretaker_free(struct caretaker *c) {
     if (!c)
         return;
     worker_stop(&c->worker);
+    CHECK(pthread_mutex_destroy(&c->cpu_mutex) == 0);
     free(c);
 }
 

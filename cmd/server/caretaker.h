@@ -5,7 +5,8 @@
  *   start would not find what is written now, so the server stops.
  * - Certificates expire. When less than CARETAKER_WARN_DAYS are left, the log warns at the start
  *   and once a day. It also reports each reload, and warns while the files are invalid.
- * - The disk fills up. */
+ * - The disk fills up.
+ * - A CPU limit or the hypervisor may deny the node the CPU. */
 #ifndef PHALANX_SERVER_CARETAKER_H
 #define PHALANX_SERVER_CARETAKER_H
 
@@ -28,6 +29,9 @@ void caretaker_hurry(struct caretaker *caretaker);
 
 /* Fill in what was found last of the disk and the certificates. Any thread; does not wait. */
 void caretaker_read(const struct caretaker *caretaker, struct node_resources *resources);
+
+/* The CPU shortage as of the last sample. Any thread. */
+struct node_cpu caretaker_cpu(struct caretaker *caretaker);
 
 /* Whether TLS files are invalid, or peers would refuse their certificate. Any thread. */
 bool caretaker_has_invalid_certificates(const struct caretaker *caretaker);

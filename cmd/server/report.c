@@ -359,6 +359,7 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     rpc_connections_read(&report->connections);
     report->connections.without_bbr = peers_links_without_bbr(s->peers);
     report->has_invalid_certificates = caretaker_has_invalid_certificates(s->caretaker);
+    report->cpu = caretaker_cpu(s->caretaker);
     report->keys = keyring_read(s->credentials->keyring);
     report->client_certificates_end_s = rpc_client_certificates_end_s();
     report->tls_refusals_total = rpc_tls_failures_total();

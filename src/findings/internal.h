@@ -102,6 +102,7 @@ void findings__voters_missing(struct findings_look *look);
 void findings__started_alone(struct findings_look *look);
 void findings__volume_missing(struct findings_look *look);
 void findings__backup(struct findings_look *look);
+void findings__cpu_starved(struct findings_look *look);
 void findings__slow_disk(struct findings_look *look);
 void findings__certificates_end(struct findings_look *look);
 void findings__certificate_files(struct findings_look *look);

@@ -11,6 +11,13 @@
 #define LIMIT_COMMIT_TRIPS 2
 #define LIMIT_COMMIT_MS 100
 
+/* Of the scheduler's periods, a cgroup's CPU limit throttled the node. A node well within a small
+ * limit also exceeds it in some periods. */
+#define LIMIT_THROTTLED_PERCENT 50
+
+/* Steal time, as the mean of all CPUs. One starved CPU of two stays just below 50. */
+#define LIMIT_STEAL_PERCENT 30
+
 /* A member lacks entries that are so old. */
 #define LIMIT_BEHIND_S 30
 

@@ -73,6 +73,23 @@ void findings__backup(struct findings_look *look) {
                        self->name, other->name);
 }
 
+/* ---- Its CPU --------------------------------------------------------------------------------- */
+
+void findings__cpu_starved(struct findings_look *look) {
+    const struct node_cpu *cpu = &look->view->report->cpu;
+    const char *name = look->view->status->name;
+    if (cpu->throttled.percent > LIMIT_THROTTLED_PERCENT)
+        findings__find(look, findings__self(look), cpu->throttled.percent,
+                       "%s {is|was} short of CPU: it {is|was} throttled in %" PRIu64
+                       " %% of the scheduler's periods, by a CPU limit of %" PRIu64 " millicores",
+                       name, cpu->throttled.percent, cpu->limit_millicores);
+    else if (cpu->steal.percent > LIMIT_STEAL_PERCENT)
+        findings__find(look, findings__self(look), cpu->steal.percent,
+                       "%s {is|was} short of CPU: steal time {is|was} %" PRIu64
+                       " %%, so its virtual machine {is|was} throttled or on an overloaded host",
+                       name, cpu->steal.percent);
+}
+
 /* ---- Its connections ------------------------------------------------------------------------- */
 
 /* If several members do not hear this node, it is this node's way out that is cut. */

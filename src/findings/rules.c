@@ -64,6 +64,9 @@ const struct findings_rule findings__rules[] = {
         "on one member at a time, and only after `phalanx ok-to-stop NAME` succeeds: stop it, mount its "
         "volume, and start it once with --rejoin. If its data belongs on the system disk, restart it, or "
         "wait a day for this to end"},
+    {"PhalanxCpuStarved",         WARNING,  ITSELF, CAUSE,   45,  60, "peers",    "cpu_cores",           findings__cpu_starved,
+        "raise its CPU limit (resources.limits.cpu, CPUQuota) or use a larger machine (`fly scale vm`), "
+        "or reduce the load that `phalanx clients` shows. " ROLLING},
     {"PhalanxSlowDisk",           WARNING,  ITSELF, CAUSE,   60,  60, "peers",    "sync_p99_ms",         findings__slow_disk,
         "look for a busy or failing disk"},
     {"PhalanxQuota",              WARNING,  ITSELF, CAUSE,    0,   0, "data",     NODE_QUOTA_FIGURE,     findings__quota,

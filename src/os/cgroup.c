@@ -12,14 +12,19 @@
 struct search {
     const char *root;
     const char *controller;
-    cgroup_reader *read_limit;
+    cgroup_visitor *visit;
+    void *context;
 };
 
-uint64_t cgroup_number(const char *folder, const char *file, unsigned position) {
+static FILE *open_file(const char *folder, const char *file) {
     char path[PATH_MAX];
-    char word[32] = "";
     (void)snprintf(path, sizeof path, "%s/%s", folder, file);
-    FILE *stream = fopen(path, "re");
+    return fopen(path, "re");
+}
+
+uint64_t cgroup_number(const char *folder, const char *file, unsigned position) {
+    char word[32] = "";
+    FILE *stream = open_file(folder, file);
     bool is_found = stream != NULL;
     for (unsigned i = 0; is_found && i <= position; i++)
         is_found = fscanf(stream, "%31s", word) == 1;
@@ -29,19 +34,45 @@ uint64_t cgroup_number(const char *folder, const char *file, unsigned position) 
                                                        : CGROUP_UNLIMITED;
 }
 
+uint64_t cgroup_counter(const char *folder, const char *file, const char *name) {
+    char key[64];
+    char value[32];
+    uint64_t count = 0;
+    FILE *stream = open_file(folder, file);
+    if (!stream)
+        return 0;
+    while (fscanf(stream, "%63s %31s", key, value) == 2)
+        if (strcmp(key, name) == 0)
+            count = strtoull(value, NULL, 10);
+    (void)fclose(stream); /* only read from */
+    return count;
+}
+
+bool cgroup_cpu_quota(const char *folder, uint64_t *ret_quota_us, uint64_t *ret_period_us) {
+    uint64_t quota_us =
+        least(cgroup_number(folder, "cpu.max", 0), cgroup_number(folder, "cpu.cfs_quota_us", 0));
+    if (quota_us == CGROUP_UNLIMITED)
+        return false;
+    uint64_t period_us =
+        least(cgroup_number(folder, "cpu.max", 1), cgroup_number(folder, "cpu.cfs_period_us", 0));
+    if (period_us == CGROUP_UNLIMITED || period_us == 0)
+        return false;
+    *ret_quota_us = quota_us;
+    *ret_period_us = period_us;
+    return true;
+}
+
 /* In a container the group's path may be that of the host, while its own files are at the top. So
  * every level counts, whether the ones below it exist or not. */
-static uint64_t limit_of_group(const struct search *search, const char *mount, const char *group) {
+static void visit_group(const struct search *search, const char *mount, const char *group) {
     char folder[PATH_MAX];
-    uint64_t limit = CGROUP_UNLIMITED;
     (void)snprintf(folder, sizeof folder, "%s/sys/fs/cgroup/%s", search->root, mount);
     char *below = folder + strlen(folder);
     (void)snprintf(below, sizeof folder - strlen(folder), "%s", group);
     for (char *end = below + strlen(below); end; end = strrchr(below, '/')) {
         *end = '\0';
-        limit = least(limit, search->read_limit(folder));
+        search->visit(search->context, folder);
     }
-    return limit;
 }
 
 static bool is_listed(char *controllers, const char *controller) {
@@ -52,31 +83,44 @@ static bool is_listed(char *controllers, const char *controller) {
 }
 
 /* A line of /proc/self/cgroup: number, controllers with commas, path. Version 2 names none. */
-static uint64_t limit_of_line(const struct search *search, char *line) {
+static void visit_line(const struct search *search, char *line) {
     char *controllers = strchr(line, ':');
     char *group = controllers ? strchr(controllers + 1, ':') : NULL;
     if (!group)
-        return CGROUP_UNLIMITED;
+        return;
     *group++ = '\0';
     controllers++;
     group[strcspn(group, "\n")] = '\0';
-    if (*controllers == '\0')
-        return least(limit_of_group(search, "", group), limit_of_group(search, "unified", group));
-    return is_listed(controllers, search->controller)
-               ? limit_of_group(search, search->controller, group)
-               : CGROUP_UNLIMITED;
+    if (*controllers == '\0') {
+        visit_group(search, "", group);
+        visit_group(search, "unified", group);
+    } else if (is_listed(controllers, search->controller)) {
+        visit_group(search, search->controller, group);
+    }
+}
+
+void cgroup_each(const char *root, const char *controller, cgroup_visitor *visit, void *context) {
+    const struct search search = {root, controller, visit, context};
+    char line[PATH_MAX];
+    FILE *file = open_file(root, "proc/self/cgroup");
+    while (file && fgets(line, sizeof line, file))
+        visit_line(&search, line);
+    if (file)
+        (void)fclose(file); /* only read from */
+}
+
+struct smallest_limit {
+    cgroup_reader *read;
+    uint64_t value;
+};
+
+static void lower_limit(void *context, const char *folder) {
+    struct smallest_limit *limit = context;
+    limit->value = least(limit->value, limit->read(folder));
 }
 
 uint64_t cgroup_limit(const char *root, const char *controller, cgroup_reader *read_limit) {
-    const struct search search = {root, controller, read_limit};
-    char path[PATH_MAX];
-    char line[PATH_MAX];
-    uint64_t limit = CGROUP_UNLIMITED;
-    (void)snprintf(path, sizeof path, "%s/proc/self/cgroup", root);
-    FILE *file = fopen(path, "re");
-    while (file && fgets(line, sizeof line, file))
-        limit = least(limit, limit_of_line(&search, line));
-    if (file)
-        (void)fclose(file); /* only read from */
-    return limit;
+    struct smallest_limit limit = {read_limit, CGROUP_UNLIMITED};
+    cgroup_each(root, controller, lower_limit, &limit);
+    return limit.value;
 }

@@ -7,16 +7,10 @@
 #include <unistd.h>
 
 /* Rounded down: a process that exceeds its quota is throttled, and misses its heartbeats. */
-static uint64_t cores_of(uint64_t quota_us, uint64_t period_us) {
-    bool is_limited =
-        quota_us != CGROUP_UNLIMITED && period_us != CGROUP_UNLIMITED && period_us > 0;
-    return is_limited ? quota_us / period_us : CGROUP_UNLIMITED;
-}
-
 static uint64_t read_quota(const char *folder) {
-    return least(cores_of(cgroup_number(folder, "cpu.max", 0), cgroup_number(folder, "cpu.max", 1)),
-                 cores_of(cgroup_number(folder, "cpu.cfs_quota_us", 0),
-                          cgroup_number(folder, "cpu.cfs_period_us", 0)));
+    uint64_t quota_us;
+    uint64_t period_us;
+    return cgroup_cpu_quota(folder, &quota_us, &period_us) ? quota_us / period_us : CGROUP_UNLIMITED;
 }
 
 /* sched_getaffinity() fails on a machine with more CPUs than cpu_set_t holds. */

@@ -96,6 +96,13 @@ groups:
         expr: phalanx_volume_missing == 1
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} started with an empty data directory on the system disk. Its volume may not be mounted."}
+      - alert: PhalanxCpuStarved
+        expr: |
+          100 * rate(phalanx_cpu_throttled_period_seconds_total[5m]) > 50  # LIMIT_THROTTLED_PERCENT
+          or 100 * rate(phalanx_cpu_steal_seconds_total[5m]) > 30  # LIMIT_STEAL_PERCENT
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} is short of CPU: a CPU limit throttles it, or its steal time is high."}
       - alert: PhalanxSlowDisk
         expr: 1000 * rate(phalanx_log_sync_duration_seconds_sum[5m]) / rate(phalanx_log_sync_duration_seconds_count[5m]) > 100  # LIMIT_SYNC_MS
         for: 10m

@@ -29,7 +29,7 @@ const CHARTS = [
   { title: 'Log fsync latency, p99', figure: 'sync_p99_ms', unit: milliseconds, least: 1, ofNode: (node) => node.sync_p99_ms },
   { title: 'Replication lag, entries', figure: 'log', unit: count, least: 10, ofNode: (node, status) => lagOf(node, leaderOf(status)) },
   { title: 'Errors', unit: perSecond, least: 1, ofNode: (node) => node.errors_per_s },
-  { title: 'CPU', unit: percent, least: 10, ofNode: (node) => 100 * node.cpu_cores },
+  { title: 'CPU', figure: 'cpu_cores', unit: percent, least: 10, ofNode: (node) => 100 * node.cpu_cores },
   { title: 'Memory', unit: bytes, least: 1e6, ofNode: (node) => node.memory_bytes },
   { title: 'Store size', figure: 'quota_bytes', unit: bytes, least: 1e6,
     lines: [['used', ({ store }) => (store.state_used_bytes ?? NaN) + store.unflushed_bytes]] },
