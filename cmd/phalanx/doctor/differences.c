@@ -90,8 +90,8 @@ static void compare(struct doctor *d, const struct comparison *c) {
     }
 }
 
-/* Returns the value after `prefix` ("NAME="), without trailing slashes, so that URLs match. */
-static struct bytes find_setting(const char *lines, const char *prefix) {
+struct bytes doctor_setting(const struct doctor_member *m, const char *prefix) {
+    const char *lines = m->pages[DOCTOR_SETTINGS];
     while (lines && strncmp(lines, prefix, strlen(prefix)) != 0) {
         lines = strchr(lines, '\n');
         lines = lines ? lines + 1 : NULL;
@@ -124,7 +124,7 @@ static void compare_setting(struct doctor *d, const char *name) {
                           shared_settings[i].effect);
         }
     for (size_t i = 0; i < d->member_count; i++)
-        c.values[i] = find_setting(d->members[i].pages[DOCTOR_SETTINGS], prefix);
+        c.values[i] = doctor_setting(&d->members[i], prefix);
     compare(d, &c);
 }
 

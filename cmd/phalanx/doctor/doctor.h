@@ -62,10 +62,15 @@ struct doctor {
 /* Fill `members`, in the order of their names. */
 void doctor_survey(struct doctor *d, struct cli_caller *caller);
 
-/* doctor_check() fills `problems`. It calls the other two, which compare the members. */
+/* doctor_check() fills `problems`. It calls the other three. */
 void doctor_check(struct doctor *d);
 void doctor_compare(struct doctor *d);
 void doctor_check_rotation(struct doctor *d);
+void doctor_check_membership(struct doctor *d, const struct doctor_member *m);
+
+/* The value after `prefix` ("NAME=") in the member's settings page, without trailing slashes, so
+ * that URLs match. NULL data: it is unknown. */
+struct bytes doctor_setting(const struct doctor_member *m, const char *prefix);
 
 /* Add a problem, for the caller to describe. The pointer is valid until the next call. */
 struct doctor_problem *doctor_add(struct doctor *d, enum doctor_severity severity,
