@@ -6,7 +6,6 @@
 #include "os/signals.h"
 #include "os/worker.h"
 #include "pki/pem.h"
-#include "series/disk_trend.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -33,10 +32,8 @@ struct caretaker {
     _Atomic bool has_invalid_certificates;
     _Atomic bool is_hurried;
     _Atomic uint64_t certificates_end_s; /* 0: there are none */
-    struct disk_trend disk_trend;
     _Atomic uint64_t disk_free_bytes;
     _Atomic uint64_t disk_total_bytes; /* 0: not known */
-    _Atomic uint64_t disk_full_in_ms;
     _Atomic bool misses_directory;
     struct cpu_counters cpu_counters;
     uint64_t cpu_sampled_at_ms;
@@ -131,10 +128,8 @@ static void look_at_disk(struct caretaker *c) {
     uint64_t total_bytes = 0;
     if (!store_directory_space(c->directory, &free_bytes, &total_bytes))
         return;
-    disk_trend_add(&c->disk_trend, clock_ms(), free_bytes);
     atomic_store(&c->disk_free_bytes, free_bytes);
     atomic_store(&c->disk_total_bytes, total_bytes);
-    atomic_store(&c->disk_full_in_ms, disk_trend_full_in_ms(&c->disk_trend));
 }
 
 /* ---- The CPU ------------------------------------------------------------------------------- */
@@ -215,7 +210,6 @@ void caretaker_read(const struct caretaker *c, struct node_resources *resources)
     resources->certificates_end_s = end_s > 0 ? end_s : NODE_UNKNOWN;
     resources->disk_free_bytes = is_known ? atomic_load(&c->disk_free_bytes) : NODE_UNKNOWN;
     resources->disk_total_bytes = is_known ? atomic_load(&c->disk_total_bytes) : NODE_UNKNOWN;
-    resources->disk_full_in_ms = is_known ? atomic_load(&c->disk_full_in_ms) : NODE_UNKNOWN;
 }
 
 bool caretaker_misses_directory(const struct caretaker *c) {

@@ -13,6 +13,9 @@
  * are. */
 #define RATE_MS_MIN 500
 
+/* About what the state file needs for a key, besides its name and value. */
+#define KEY_OVERHEAD_BYTES 100
+
 void reporter_init(struct reporter *reporter) {
     CHECK(pthread_mutex_init(&reporter->mutex, NULL) == 0);
 }
@@ -128,6 +131,26 @@ static void fill_calls(struct server *s, uint64_t now_ms) {
     call_rates_fill(&s->reporter.call_rates, now_ms, report);
     rpc_server_read_load(s->rpc, &report->load);
     admission_read(rpc_server_admission(s->rpc), report->admission);
+}
+
+/* With the default retention, everything but the live keys gives way before the disk is full. */
+static uint64_t reclaimable_bytes(const struct server *s, const struct node_status *status) {
+    if (!s->replica || !replica_compacts_early(s->replica))
+        return 0;
+    uint64_t file_bytes = status->log_file_bytes + status->state_file_bytes;
+    uint64_t live_bytes = status->key_value_bytes + status->key_count * KEY_OVERHEAD_BYTES;
+    return file_bytes - least(file_bytes, live_bytes);
+}
+
+static void fill_disk_trend(struct server *s, const struct node_status *status, uint64_t now_ms,
+                            struct node_resources *resources) {
+    const struct disk_sample sample = {.at_ms = now_ms,
+                                       .free_bytes = resources->disk_free_bytes,
+                                       .reclaimable_bytes = reclaimable_bytes(s, status)};
+    if (sample.free_bytes != NODE_UNKNOWN)
+        disk_trend_add(&s->reporter.disk_trend, sample);
+    resources->disk_full_in_ms = disk_trend_full_in_ms(&s->reporter.disk_trend);
+    s->reporter.report.reclaimable_bytes = sample.reclaimable_bytes;
 }
 
 /* ---- Members --------------------------------------------------------------------------------- */
@@ -344,6 +367,7 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     self->digest = before;
     snprintf(self->address, sizeof self->address, "%s", s->address);
     fill_self(s, status, &self->digest);
+    fill_disk_trend(s, status, now_ms, &self->digest.resources);
     fill_settings(s);
     fill_calls(s, now_ms);
     fill_rates(s, status, now_ms, &self->digest);

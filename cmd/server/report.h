@@ -7,6 +7,7 @@
 #include "node/node_report.h"
 #include "rpc/server/server.h"
 #include "series/call_rates.h"
+#include "series/disk_trend.h"
 
 #include <pthread.h>
 
@@ -32,6 +33,7 @@ struct reporter {
     uint64_t errors;
     struct rpc_demand demand;
     struct call_rates call_rates;
+    struct disk_trend disk_trend;
     struct report_window commits;
     struct report_window syncs;
     struct report_window applies;

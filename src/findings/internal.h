@@ -91,6 +91,8 @@ void findings__disk_full(struct findings_look *look);
 void findings__quota(struct findings_look *look);
 void findings__history_short(struct findings_look *look);
 void findings__disk_low(struct findings_look *look);
+void findings__no_repair_space(struct findings_look *look);
+void findings__snapshot_no_space(struct findings_look *look);
 void findings__disk_fills(struct findings_look *look);
 void findings__damage(struct findings_look *look);
 void findings__replaced(struct findings_look *look);

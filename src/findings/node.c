@@ -115,10 +115,10 @@ void findings__one_way(struct findings_look *look) {
 
 /* ---- Whether it serves ----------------------------------------------------------------------- */
 
-/* Without a leader, that is the finding. */
+/* Without a leader, or without space for a snapshot, that is the finding. */
 void findings__not_ready(struct findings_look *look) {
     const struct node_status *status = look->view->status;
-    if (health_passes(HEALTH_PROBE_READY, status) ||
+    if (health_passes(HEALTH_PROBE_READY, status) || status->lacks_snapshot_space ||
         (!health_is(look->health, HEALTH_HAS_LEADER) && status->voter_count > 0))
         return;
     if (status->waiting[0] != '\0')

@@ -14,6 +14,9 @@
  * with a member down. So it never stops a member without a check. */
 #define ROLLING FINDINGS_ROLLING_RESTART
 
+#define ADD_SPACE "extend the volume, or remove unrelated files and obsolete aside-N folders from it. "
+#define SHRINK_STATE "delete keys (`phalanx du` lists the largest), run `phalanx compact REVISION` with the leader's revision in `phalanx status -all`"
+
 /* clang-format off */
 const struct findings_rule findings__rules[] = {
     /* name, severity, judge, is_effect, shows after and stays for (seconds), section, figure,
@@ -24,6 +27,8 @@ const struct findings_rule findings__rules[] = {
         "follow the message; see docs/recovery.md#a-sealed-cluster"},
     {"PhalanxDiskFull",           CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "disk_full",           findings__disk_full,
         "extend the volume, or delete keys and compact; `phalanx du` lists the largest"},
+    {"PhalanxSnapshotNoSpace",    CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "disk_free_bytes",     findings__snapshot_no_space,
+        ADD_SPACE "Or " SHRINK_STATE ", and wait: the leader retries by itself"},
     {"PhalanxDamage",             CRITICAL, ITSELF, CAUSE,    0,   0, "timeline", "",                    findings__damage,
         "let the node repair itself. If the corruption recurs, replace the disk, but only while "
         "`phalanx ok-to-stop NAME` succeeds"},
@@ -72,7 +77,9 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxQuota",              WARNING,  ITSELF, CAUSE,    0,   0, "data",     NODE_QUOTA_FIGURE,     findings__quota,
         "delete keys and compact, or raise STATE_MAX_MB; `phalanx du` lists the largest"},
     {"PhalanxDiskLow",            WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "disk_free_bytes",     findings__disk_low,
-        "extend the volume, remove other files from it, or delete keys and defragment; `phalanx du` lists the largest"},
+        ADD_SPACE "Or " SHRINK_STATE ", and then `phalanx defrag`"},
+    {"PhalanxNoRepairSpace",      WARNING,  ITSELF, CAUSE,   30,   0, "peers",    "disk_free_bytes",     findings__no_repair_space,
+        ADD_SPACE "Or " SHRINK_STATE ", and then `phalanx defrag`"},
     {"PhalanxHistoryShortened",   WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__history_short,
         "add disk space or raise STATE_MAX_MB"},
     {"PhalanxDiskFills",          WARNING,  ITSELF, CAUSE,  600, 600, "peers",    "disk_full_in_ms",     findings__disk_fills,

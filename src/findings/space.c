@@ -10,7 +10,7 @@ static const char *obstacle_text(const struct node_status *status) {
     switch (status->defragment_obstacle) {
     case NODE_DEFRAGMENT_UNHINDERED: break;
     case NODE_DEFRAGMENT_OFF:
-        return "{; defragmentation would free space, but STATE_AUTO_DEFRAG is off: run `etcdctl "
+        return "{; defragmentation would free space, but STATE_AUTO_DEFRAG is off: run `phalanx "
                "defrag`|}";
     case NODE_DEFRAGMENT_NO_SPACE:
         return "{; defragmentation would free space, but the disk cannot hold a copy of the state: "
@@ -66,6 +66,25 @@ void findings__disk_low(struct findings_look *look) {
     if (percent >= LIMIT_DISK_PERCENT)
         findings__find(look, self, percent, "%s's disk {is|was} %" PRIu64 " %% full, with %s free",
                        self->name, percent, text_print_size(size, free_bytes));
+}
+
+void findings__no_repair_space(struct findings_look *look) {
+    const struct node_status *status = look->view->status;
+    char size[TEXT_SIZE_BYTES];
+    if (status->copy_missing_bytes > 0 && !status->lacks_snapshot_space)
+        findings__find(look, findings__self(look), status->copy_missing_bytes,
+                       "%s {lacks|lacked} %s of disk space for a second copy of the state, which a "
+                       "snapshot, a restore or a defragmentation needs",
+                       status->name, text_print_size(size, status->copy_missing_bytes));
+}
+
+void findings__snapshot_no_space(struct findings_look *look) {
+    const struct node_status *status = look->view->status;
+    if (status->lacks_snapshot_space)
+        findings__find(look, findings__self(look), 0,
+                       "%s {cannot|could not} catch up: its disk {has|had} no space for the "
+                       "snapshot that it {needs|needed}",
+                       status->name);
 }
 
 void findings__history_short(struct findings_look *look) {

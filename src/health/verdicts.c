@@ -42,6 +42,8 @@ struct health health_judge(const struct node_status *status, const struct node_r
     const struct cause causes[] = {
         {s->age_ms > HEALTH_STALL_MS, NO(LIVE), "the loop", "the event loop is stalled"},
         {s->lineage.is_sealed, NO(UNSEALED) | NO_SERVICE, sealed, sealed},
+        {s->lacks_snapshot_space && !s->is_ready, NO_READS, "room on the disk",
+         "the member's disk has no space for the snapshot that it needs"},
         {*s->waiting && !s->is_ready, NO_SERVICE, s->waiting, s->waiting},
         {s->leader == 0 && !*s->leader_name, NO(HAS_LEADER) | NO_SERVICE, "a leader",
          "the member knows no leader"},

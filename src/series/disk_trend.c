@@ -7,19 +7,20 @@ static const struct disk_sample *sample_at(const struct disk_trend *trend, size_
     return &trend->samples[(trend->count - 1 - age) % DISK_TREND_SAMPLES];
 }
 
-void disk_trend_add(struct disk_trend *trend, uint64_t now_ms, uint64_t free_bytes) {
-    if (trend->count > 0 && now_ms - sample_at(trend, 0)->at_ms < DISK_TREND_SAMPLE_MS)
+void disk_trend_add(struct disk_trend *trend, struct disk_sample sample) {
+    if (trend->count > 0 && sample.at_ms - sample_at(trend, 0)->at_ms < DISK_TREND_SAMPLE_MS)
         return;
-    trend->samples[trend->count++ % DISK_TREND_SAMPLES] =
-        (struct disk_sample){.at_ms = now_ms, .free_bytes = free_bytes};
+    trend->samples[trend->count++ % DISK_TREND_SAMPLES] = sample;
 }
 
 /* How long `free_bytes` last if they shrink as between these two samples. */
 static uint64_t lasts_ms(uint64_t free_bytes, const struct disk_sample *from,
                          const struct disk_sample *to) {
-    if (to->free_bytes >= from->free_bytes)
+    uint64_t before_bytes = from->free_bytes + from->reclaimable_bytes;
+    uint64_t after_bytes = to->free_bytes + to->reclaimable_bytes;
+    if (after_bytes >= before_bytes)
         return NODE_UNKNOWN;
-    double lost_bytes = (double)(from->free_bytes - to->free_bytes);
+    double lost_bytes = (double)(before_bytes - after_bytes);
     double left_ms = (double)free_bytes / lost_bytes * (double)(to->at_ms - from->at_ms);
     return left_ms < (double)DISK_TREND_MS_MAX ? (uint64_t)left_ms : NODE_UNKNOWN;
 }

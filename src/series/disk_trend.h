@@ -18,6 +18,7 @@
 struct disk_sample {
     uint64_t at_ms;
     uint64_t free_bytes;
+    uint64_t reclaimable_bytes; /* in use by data that gives way, so its growth does not count */
 };
 
 /* Zeroed before its first use. */
@@ -27,7 +28,7 @@ struct disk_trend {
 };
 
 /* Take a sample if one is due. */
-void disk_trend_add(struct disk_trend *trend, uint64_t now_ms, uint64_t free_bytes);
+void disk_trend_add(struct disk_trend *trend, struct disk_sample sample);
 
 /* Milliseconds from the last sample on. NODE_UNKNOWN: never, at this rate, or not known yet. */
 uint64_t disk_trend_full_in_ms(const struct disk_trend *trend);

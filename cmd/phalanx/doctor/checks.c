@@ -172,12 +172,18 @@ static bool has_raised_space_alarm(const struct doctor_member *m) {
     return m->status.has_space_alarm;
 }
 
+static bool lacks_snapshot_space(const struct doctor_member *m) {
+    struct node_finding finding = {.name = "PhalanxSnapshotNoSpace"};
+    (void)snprintf(finding.about, sizeof finding.about, "%s", m->name);
+    return node_findings_have(&m->report->findings, &finding);
+}
+
 static void check_state(struct doctor *d, const struct doctor_member *m) {
     const struct node_status *s = &m->status;
     const struct health health = health_judge(s, NULL);
     enum health_verdict verdict =
         health_is(&health, HEALTH_SERVES_READS) ? HEALTH_JOINED : HEALTH_SERVES_READS;
-    bool is_explained = !*s->waiting && has_problem(d, "quorum", NULL);
+    bool is_explained = (!*s->waiting && has_problem(d, "quorum", NULL)) || lacks_snapshot_space(m);
     if (!health_is(&health, verdict) && !is_explained) {
         struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "waiting", m->name);
         failure_print(&p->text, "%s is not ready: %s", m->name, health.reasons[verdict].text);

@@ -31,6 +31,11 @@ groups:
         expr: phalanx_store_disk_full == 1
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} refuses puts: its disk or its storage quota is full."}
+      - alert: PhalanxSnapshotNoSpace
+        expr: phalanx_snapshot_lacks_space == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} cannot catch up: its disk has no space for a snapshot."}
       - alert: PhalanxDamage
         expr: increase(phalanx_store_damaged_records[1h]) > 0
         labels: {severity: critical}
@@ -118,12 +123,21 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "The disk of {{ $labels.instance }} is {{ $value | printf \"%.0f\" }} % full."}
+      - alert: PhalanxNoRepairSpace
+        expr: phalanx_disk_copy_missing_bytes > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "The disk of {{ $labels.instance }} has no space for a second copy of the state, which repairs need."}
       - alert: PhalanxHistoryShortened
         expr: increase(phalanx_early_compactions_total[1h]) > 0
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} compacted history early for lack of space."}
+      # Growing history is harmless if it gives way. Nodes before 2.8 do not report it.
       - alert: PhalanxDiskFills
-        expr: phalanx_disk_free_bytes / (-deriv(phalanx_disk_free_bytes[1h]) > 0) / 3600 < 24  # LIMIT_DISK_HOURS
+        expr: |
+          phalanx_disk_free_bytes / (-(
+            deriv(phalanx_disk_free_bytes[1h]) + deriv(phalanx_disk_reclaimable_bytes[1h]) or deriv(phalanx_disk_free_bytes[1h])
+          ) > 0) / 3600 < 24  # LIMIT_DISK_HOURS
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "The disk of {{ $labels.instance }} will be full in {{ $value | printf \"%.0f\" }} hours."}

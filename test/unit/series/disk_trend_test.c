@@ -14,7 +14,7 @@
 static void shrink(struct disk_trend *trend, uint64_t *free_bytes, size_t samples, uint64_t step) {
     for (size_t i = 0; i < samples; i++) {
         *free_bytes -= step;
-        disk_trend_add(trend, (trend->count + 1) * DISK_TREND_SAMPLE_MS, *free_bytes);
+        disk_trend_add(trend, (struct disk_sample){(trend->count + 1) * DISK_TREND_SAMPLE_MS, *free_bytes, 0});
     }
 }
 
@@ -49,6 +49,19 @@ static void takes_one_large_file_for_no_trend(void **state) {
     assert_true(disk_trend_full_in_ms(&trend) == NODE_UNKNOWN);
 }
 
+static void counts_only_the_growth_that_does_not_give_way(void **state) {
+    (void)state;
+    struct disk_trend history = {0};
+    struct disk_trend mixed = {0};
+    for (uint64_t i = 0; i <= 60; i++) {
+        uint64_t at_ms = i * DISK_TREND_SAMPLE_MS;
+        disk_trend_add(&history, (struct disk_sample){at_ms, (200 - 2 * i) * GIB, 2 * i * GIB});
+        disk_trend_add(&mixed, (struct disk_sample){at_ms, (200 - 2 * i) * GIB, i * GIB});
+    }
+    assert_true(disk_trend_full_in_ms(&history) == NODE_UNKNOWN);
+    assert_int_equal(disk_trend_full_in_ms(&mixed), 80 * DISK_TREND_SAMPLE_MS);
+}
+
 static void takes_years_for_never(void **state) {
     (void)state;
     struct disk_trend trend = {0};
@@ -60,10 +73,10 @@ static void takes_years_for_never(void **state) {
 static void takes_no_sample_before_it_is_due(void **state) {
     (void)state;
     struct disk_trend trend = {0};
-    disk_trend_add(&trend, 5000, GIB);
-    disk_trend_add(&trend, 5000 + DISK_TREND_SAMPLE_MS - 1, GIB);
+    disk_trend_add(&trend, (struct disk_sample){5000, GIB, 0});
+    disk_trend_add(&trend, (struct disk_sample){5000 + DISK_TREND_SAMPLE_MS - 1, GIB, 0});
     assert_int_equal(trend.count, 1);
-    disk_trend_add(&trend, 5000 + DISK_TREND_SAMPLE_MS, GIB);
+    disk_trend_add(&trend, (struct disk_sample){5000 + DISK_TREND_SAMPLE_MS, GIB, 0});
     assert_int_equal(trend.count, 2);
 }
 
@@ -72,6 +85,7 @@ int main(void) {
         cmocka_unit_test(tells_when_a_steady_stream_fills_the_disk),
         cmocka_unit_test(says_nothing_before_it_has_seen_enough),
         cmocka_unit_test(takes_one_large_file_for_no_trend),
+        cmocka_unit_test(counts_only_the_growth_that_does_not_give_way),
         cmocka_unit_test(takes_years_for_never),
         cmocka_unit_test(takes_no_sample_before_it_is_due),
     };
