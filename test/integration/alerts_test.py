@@ -59,6 +59,21 @@ def another_cluster_neither_hides_nor_causes_an_alert(story):
 
 
 @test
+def shortages_raise_alerts_but_normal_use_does_not(story):
+    free, reclaimable = "phalanx_disk_free_bytes", "phalanx_disk_reclaimable_bytes"
+    for values, *names in (
+            ({"phalanx_cpu_throttled_period_seconds_total": "0+50x20"}, "CpuStarved"),
+            ({"phalanx_cpu_steal_seconds_total": "0+25x20"}, "CpuStarved"),
+            ({"phalanx_cpu_throttled_period_seconds_total": "0+20x20", "phalanx_cpu_steal_seconds_total": "0+9x20"},),
+            ({"phalanx_disk_copy_missing_bytes": "9x20"}, "NoRepairSpace"),
+            ({"phalanx_snapshot_lacks_space": "1x20"}, "SnapshotNoSpace"),
+            ({free: "900-10x20", reclaimable: "0+10x20"},),
+            ({free: "900-10x20", reclaimable: "0+5x20"}, "DiskFills"),
+            ({free: "900-10x20"}, "DiskFills")):  # a node before 2.8
+        expect_alerts(story, [node('job="kv"', {**LEADS, **values})], 'job="kv"', *names)
+
+
+@test
 def every_aggregation_and_join_keeps_the_cluster(_story):
     uses = re.findall(r"\b(?:on|sum|min|max|avg|count|group)(?: by)? ?\([^)]*", RULES.read_text())
     expect(uses and all("(job, namespace, cluster" in use for use in uses), uses)

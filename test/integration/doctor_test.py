@@ -56,8 +56,36 @@ def it_names_the_member_that_differs_and_works_without_a_quorum(story):
     c.kill()
     found = wait_for_problems(story, a.address, {("quorum", ""), ("unreachable", "b"), ("unreachable", "c")})
     expect(all(found["unreachable", name]["text"].startswith(f"{name} is unreachable at 127.") for name in "bc"), found)
+    expect("Keep its data directory" in found["unreachable", "b"]["action"], found)
     a.kill()
     expect(doctor(story, a.address)[0] == 4)
+
+
+@test
+def it_notes_settings_that_no_longer_describe_the_voters(story):
+    a, b, c = story.cluster(3).start()
+
+    def notes():
+        for node in (a, b):
+            node.wait_for_report()
+        return {one["member"]: one["text"] for one in doctor(story, a.address)[1]["problems"]
+                if one["check"] == "membership"}
+
+    def restart_a(**settings):
+        a.terminate()
+        a.settings.update(settings)
+        a.start()
+
+    without_c = a.settings["PEERS"].partition(",c=")[0]
+    expect(notes() == {})
+    restart_a(PEERS=without_c)
+    wait_until(lambda: "lacks the voter c" in notes().get("a", ""), 60, "the missing voter")
+    c.plan_removal()
+    wait_until(lambda: story.cli("member", "remove", "c", "-addr", b.address).status == 0, 60, "the removal")
+    found = wait_until(lambda: (found := notes()).keys() == {"b"} and found, 60, "the former member")
+    expect("lists c, which is not a member" in found["b"], found)
+    restart_a(PEERS="", BOOTSTRAP_EXPECT=1)
+    wait_until(lambda: "all 2 voters" in notes().get("a", ""), 60, "the low BOOTSTRAP_EXPECT")
 
 
 @test

@@ -3,6 +3,7 @@
 
 import json
 import pathlib
+import re
 import shutil
 import socket
 import tempfile
@@ -60,6 +61,37 @@ def a_node_that_started_alone_is_reported_but_no_single_node_or_scale_down(story
         succeed(story, a, "member", "remove", node.name)
     a.kill()
     expect_no_finding(story, a.start(), "PhalanxStartedAlone")
+
+
+@test
+def the_advice_for_a_growing_cluster_keeps_its_two_voters(story):
+    a, b, c = cluster = story.cluster(3)
+    for node in (a, c):
+        peers = node.settings.pop("PEERS")
+        node.start().put("key", node.name)
+        node.terminate()
+        node.settings["PEERS"] = peers
+    a.start()
+
+    def join(node, *flags):
+        wait_for_reason(node.launch(*flags), "member add")
+        succeed(story, a, "member", "add", node.name)
+        succeed(story, a, "member", "promote", node.name)
+
+    def cluster_id(node):
+        return re.search(r"in cluster (\w+)", story.cli("status", "-addr", node.address).out)[1]
+
+    join(b)
+    c.start()
+    expect_finding(story, a, "PhalanxStartedAlone", "2 of the 3 voters", "keep all its voters running")
+    advice = story.cli("doctor", "-addr", a.address).out
+    expect("Stop only the nodes that show another cluster ID in `phalanx status`" in advice, advice)
+    for node in [node for node in cluster if cluster_id(node) != cluster_id(a)]:
+        node.terminate()
+        a.put("during", "the repair")
+        join(node, "--rejoin")
+    expect_no_finding(story, a, "PhalanxStartedAlone")
+    expect(c.wait_until_ready().get("key").value == b"a")
 
 
 def replace_directory(story, node, parent):

@@ -67,6 +67,7 @@ def answers_the_probes_of_etcd(story):
     expect(get(server, "/livez/linearizable_read")[0] == 404)
     expect(get(server, "/nothing") == (404, "404 page not found\n"))
     expect(get(server, "/health", "POST")[0] == 405)
+    expect((server.metric("etcd_server_health_success"), server.metric("etcd_server_health_failures")) == (1, 0))
 
 
 @test
@@ -77,6 +78,7 @@ def an_alarm_is_no_health(story):
     post(connection, "/v3/maintenance/alarm", {"action": "ACTIVATE", **alarm})
     sick = (503, '{"health":"false","reason":"ALARM NOSPACE"}')
     wait_until(lambda: get(server, "/health") == sick, 10, "that the alarm is seen")
+    expect(server.metric("etcd_server_health_failures") == 1)
     expect(get(server, "/health?exclude=NOSPACE")[0] == 200)
     expect(get(server, "/readyz")[0] == 200, "it is ready to read")
     post(connection, "/v3/maintenance/alarm", {"action": "DEACTIVATE", **alarm})

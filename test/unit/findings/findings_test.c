@@ -514,6 +514,59 @@ static void says_that_a_node_is_not_ready(void **state) {
           "node-0 is not ready: the member waits for its promotion to a voter");
 }
 
+static void names_a_throttled_node_but_no_burst_or_occasional_throttling(void **state) {
+    (void)state;
+    report.cpu = (struct node_cpu){.throttled.percent = 100, .limit_millicores = 125};
+    pass(40);
+    finds_nothing();
+    report.cpu.throttled.percent = LIMIT_THROTTLED_PERCENT;
+    pass(HOUR);
+    finds_nothing();
+    report.cpu.throttled.percent = 90;
+    pass(MINUTE);
+    finds("PhalanxCpuStarved", "node-0",
+          "node-0 is short of CPU: it is throttled in 90 % of the scheduler's periods, by a CPU limit of 125 millicores");
+    report.cpu.throttled.percent = 0;
+    pass(2 * MINUTE);
+    finds_nothing();
+}
+
+static void names_a_node_with_much_steal_time(void **state) {
+    (void)state;
+    report.cpu.steal.percent = LIMIT_STEAL_PERCENT;
+    pass(HOUR);
+    finds_nothing();
+    report.cpu.steal.percent = 43;
+    pass(MINUTE);
+    finds("PhalanxCpuStarved", "node-0",
+          "node-0 is short of CPU: steal time is 43 %, so its virtual machine is throttled or on an overloaded host");
+}
+
+static void says_that_no_second_copy_fits_unless_history_gives_way(void **state) {
+    (void)state;
+    status.copy_missing_bytes = 50000000;
+    pass(20);
+    finds_nothing();
+    status.copy_missing_bytes = 0;
+    pass(MINUTE);
+    finds_nothing();
+    status.copy_missing_bytes = 50000000;
+    pass(MINUTE);
+    finds("PhalanxNoRepairSpace", "node-0",
+          "node-0 lacks 50 MB of disk space for a second copy of the state, which a snapshot, a restore or a defragmentation needs");
+}
+
+static void blames_the_disk_if_a_snapshot_does_not_fit(void **state) {
+    (void)state;
+    status.is_ready = false;
+    status.is_catching_up = status.lacks_snapshot_space = true;
+    status.copy_missing_bytes = 50000000;
+    pass(MINUTE);
+    finds("PhalanxSnapshotNoSpace", "node-0",
+          "node-0 cannot catch up: its disk has no space for the snapshot that it needs");
+    assert_int_equal(found.count, 1);
+}
+
 static void says_that_a_certificate_expires(void **state) {
     (void)state;
     uint64_t *end_s = &report.members[0].digest.resources.certificates_end_s;
@@ -733,6 +786,10 @@ int main(void) {
         TEST(tells_later_what_it_was_like_at_its_worst),
         TEST(does_not_flicker_near_a_limit),
         TEST(says_that_a_node_is_not_ready),
+        TEST(names_a_throttled_node_but_no_burst_or_occasional_throttling),
+        TEST(names_a_node_with_much_steal_time),
+        TEST(says_that_no_second_copy_fits_unless_history_gives_way),
+        TEST(blames_the_disk_if_a_snapshot_does_not_fit),
         TEST(says_that_a_certificate_expires),
         TEST(says_that_there_are_too_many_sessions),
         TEST(says_that_requests_are_refused),

@@ -12,24 +12,6 @@
 
 #include <cmocka.h>
 
-#include <sys/stat.h>
-
-/* Makes the file and its folders, below the test's folder. */
-static void write_file(const struct temporary *t, const char *name, const char *text) {
-    char path[512];
-    (void)snprintf(path, sizeof path, "%s", temporary_path(t, name));
-    size_t skipped = strlen(path) - strlen(name);
-    for (char *at = strchr(path + skipped, '/'); at; at = strchr(at + 1, '/')) {
-        *at = '\0';
-        (void)mkdir(path, 0700);
-        *at = '/';
-    }
-    FILE *file = fopen(path, "w");
-    assert_non_null(file);
-    assert_true(fputs(text, file) >= 0);
-    assert_int_equal(fclose(file), 0);
-}
-
 static uint64_t limit(const struct temporary *t) {
     char root[512];
     (void)snprintf(root, sizeof root, "%s", temporary_path(t, ""));
@@ -38,37 +20,37 @@ static uint64_t limit(const struct temporary *t) {
 }
 
 static void group_allows_less_than_the_machine_has(void **state) {
-    write_file(*state, "proc/self/cgroup", "0::/app/node\n");
-    write_file(*state, "sys/fs/cgroup/app/node/memory.max", "67108864\n");
+    temporary_write(*state, "proc/self/cgroup", "0::/app/node\n");
+    temporary_write(*state, "sys/fs/cgroup/app/node/memory.max", "67108864\n");
     assert_int_equal(limit(*state), 64 * MIB);
 }
 
 static void group_around_it_allows_less(void **state) {
-    write_file(*state, "proc/self/cgroup", "0::/app/node\n");
-    write_file(*state, "sys/fs/cgroup/app/node/memory.max", "max\n");
-    write_file(*state, "sys/fs/cgroup/app/memory.max", "33554432\n");
+    temporary_write(*state, "proc/self/cgroup", "0::/app/node\n");
+    temporary_write(*state, "sys/fs/cgroup/app/node/memory.max", "max\n");
+    temporary_write(*state, "sys/fs/cgroup/app/memory.max", "33554432\n");
     assert_int_equal(limit(*state), 32 * MIB);
 }
 
 static void throttling_limit_counts_too(void **state) {
-    write_file(*state, "proc/self/cgroup", "0::/app/node\n");
-    write_file(*state, "sys/fs/cgroup/app/node/memory.max", "67108864\n");
-    write_file(*state, "sys/fs/cgroup/app/node/memory.high", "max\n");
-    write_file(*state, "sys/fs/cgroup/app/memory.high", "33554432\n");
+    temporary_write(*state, "proc/self/cgroup", "0::/app/node\n");
+    temporary_write(*state, "sys/fs/cgroup/app/node/memory.max", "67108864\n");
+    temporary_write(*state, "sys/fs/cgroup/app/node/memory.high", "max\n");
+    temporary_write(*state, "sys/fs/cgroup/app/memory.high", "33554432\n");
     assert_int_equal(limit(*state), 32 * MIB);
 }
 
 static void container_sees_its_group_at_the_top(void **state) {
-    write_file(*state, "proc/self/cgroup", "0::/\n");
-    write_file(*state, "sys/fs/cgroup/memory.max", "16777216\n");
+    temporary_write(*state, "proc/self/cgroup", "0::/\n");
+    temporary_write(*state, "sys/fs/cgroup/memory.max", "16777216\n");
     assert_int_equal(limit(*state), 16 * MIB);
 }
 
 static void first_version_counts_too(void **state) {
-    write_file(*state, "proc/self/cgroup", "9:cpu,cpuacct:/a\n4:memory:/docker/17\n0::/\n");
-    write_file(*state, "sys/fs/cgroup/memory/docker/17/memory.limit_in_bytes",
+    temporary_write(*state, "proc/self/cgroup", "9:cpu,cpuacct:/a\n4:memory:/docker/17\n0::/\n");
+    temporary_write(*state, "sys/fs/cgroup/memory/docker/17/memory.limit_in_bytes",
                "9223372036854771712\n");
-    write_file(*state, "sys/fs/cgroup/memory/memory.limit_in_bytes", "50331648\n");
+    temporary_write(*state, "sys/fs/cgroup/memory/memory.limit_in_bytes", "50331648\n");
     assert_int_equal(limit(*state), 48 * MIB);
 }
 
@@ -84,26 +66,26 @@ static uint64_t cores(const struct temporary *t) {
 
 static void a_cpu_quota_counts_in_whole_cores(void **state) {
     uint64_t all = cores(*state);
-    write_file(*state, "proc/self/cgroup", "0::/app/node\n");
-    write_file(*state, "sys/fs/cgroup/app/node/cpu.max", "max 100000\n");
+    temporary_write(*state, "proc/self/cgroup", "0::/app/node\n");
+    temporary_write(*state, "sys/fs/cgroup/app/node/cpu.max", "max 100000\n");
     assert_int_equal(cores(*state), all);
-    write_file(*state, "sys/fs/cgroup/app/cpu.max", "200000 100000\n");
+    temporary_write(*state, "sys/fs/cgroup/app/cpu.max", "200000 100000\n");
     assert_int_equal(cores(*state), all < 2 ? all : 2);
-    write_file(*state, "sys/fs/cgroup/app/cpu.max", "190000 100000\n");
+    temporary_write(*state, "sys/fs/cgroup/app/cpu.max", "190000 100000\n");
     assert_int_equal(cores(*state), 1);
-    write_file(*state, "sys/fs/cgroup/app/cpu.max", "10000 100000\n");
+    temporary_write(*state, "sys/fs/cgroup/app/cpu.max", "10000 100000\n");
     assert_int_equal(cores(*state), 1);
 }
 
 static void a_cpu_quota_of_the_first_version_counts_too(void **state) {
     uint64_t all = cores(*state);
-    write_file(*state, "proc/self/cgroup", "3:cpuset:/other\n2:cpu,cpuacct:/a\n");
-    write_file(*state, "sys/fs/cgroup/cpu/other/cpu.cfs_quota_us", "50000\n");
-    write_file(*state, "sys/fs/cgroup/cpu/other/cpu.cfs_period_us", "50000\n");
-    write_file(*state, "sys/fs/cgroup/cpu/a/cpu.cfs_quota_us", "-1\n");
-    write_file(*state, "sys/fs/cgroup/cpu/a/cpu.cfs_period_us", "50000\n");
+    temporary_write(*state, "proc/self/cgroup", "3:cpuset:/other\n2:cpu,cpuacct:/a\n");
+    temporary_write(*state, "sys/fs/cgroup/cpu/other/cpu.cfs_quota_us", "50000\n");
+    temporary_write(*state, "sys/fs/cgroup/cpu/other/cpu.cfs_period_us", "50000\n");
+    temporary_write(*state, "sys/fs/cgroup/cpu/a/cpu.cfs_quota_us", "-1\n");
+    temporary_write(*state, "sys/fs/cgroup/cpu/a/cpu.cfs_period_us", "50000\n");
     assert_int_equal(cores(*state), all);
-    write_file(*state, "sys/fs/cgroup/cpu/a/cpu.cfs_quota_us", "50000\n");
+    temporary_write(*state, "sys/fs/cgroup/cpu/a/cpu.cfs_quota_us", "50000\n");
     assert_int_equal(cores(*state), 1);
 }
 

@@ -47,6 +47,21 @@ const char *temporary_path(const struct temporary *t, const char *name) {
     return path;
 }
 
+void temporary_write(const struct temporary *t, const char *name, const char *text) {
+    char path[512];
+    (void)snprintf(path, sizeof path, "%s", temporary_path(t, name));
+    size_t skipped = strlen(path) - strlen(name);
+    for (char *at = strchr(path + skipped, '/'); at; at = strchr(at + 1, '/')) {
+        *at = '\0';
+        (void)mkdir(path, 0700);
+        *at = '/';
+    }
+    FILE *file = fopen(path, "w");
+    assert_non_null(file);
+    assert_true(fputs(text, file) >= 0);
+    assert_int_equal(fclose(file), 0);
+}
+
 bool temporary_mount(struct temporary *t, size_t bytes) {
     char options[64];
     (void)snprintf(options, sizeof options, "size=%zu,mode=0755", bytes);

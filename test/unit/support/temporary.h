@@ -20,6 +20,9 @@ int temporary_teardown(void **state);
 /* `<folder>/<name>`; valid until the fourth call after this one. */
 const char *temporary_path(const struct temporary *t, const char *name);
 
+/* Creates the file `name` and its folders. */
+void temporary_write(const struct temporary *t, const char *name, const char *text);
+
 /* Put a filesystem of that size in the folder. False when that is not permitted here. */
 bool temporary_mount(struct temporary *t, size_t bytes);
 
