@@ -134,7 +134,8 @@ static void look_at_disk(struct caretaker *c) {
 
 /* ---- The CPU ------------------------------------------------------------------------------- */
 
-static void add_shortage(struct node_cpu_shortage *shortage, uint64_t denied_ms, uint64_t elapsed_ms) {
+static void add_shortage(struct node_cpu_shortage *shortage, uint64_t denied_ms,
+                         uint64_t elapsed_ms) {
     denied_ms = least(denied_ms, elapsed_ms);
     shortage->total_ms += denied_ms;
     shortage->percent = denied_ms * 100 / elapsed_ms;

@@ -71,7 +71,8 @@ void findings_look(struct findings *findings, const struct findings_view *view,
 void findings_merge(struct node_findings *all, const struct node_finding *told, size_t count);
 
 /* Ends advice that needs a restart of members. */
-#define FINDINGS_ROLLING_RESTART "Restart one member at a time, each after `phalanx ok-to-stop NAME`"
+#define FINDINGS_ROLLING_RESTART \
+    "Restart one member at a time, each after `phalanx ok-to-stop NAME`"
 
 /* What an operator should do first. The text is constant. */
 const char *findings_advice(const struct node_finding *finding);

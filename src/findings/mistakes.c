@@ -12,7 +12,7 @@ void findings__started_alone(struct findings_look *look) {
                        " of the %zu voters in its settings, and %" PRIu64 " keys%s",
                        status->name, status->voter_count, status->lineage.voters_configured,
                        status->key_count,
- status->voter_count > 1 ? "{: keep all its voters running|}" : "");
+                       status->voter_count > 1 ? "{: keep all its voters running|}" : "");
 }
 
 void findings__volume_missing(struct findings_look *look) {

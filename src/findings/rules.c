@@ -14,8 +14,11 @@
  * with a member down. So it never stops a member without a check. */
 #define ROLLING FINDINGS_ROLLING_RESTART
 
-#define ADD_SPACE "extend the volume, or remove unrelated files and obsolete aside-N folders from it. "
-#define SHRINK_STATE "delete keys (`phalanx du` lists the largest), run `phalanx compact REVISION` with the leader's revision in `phalanx status -all`"
+#define ADD_SPACE \
+    "extend the volume, or remove unrelated files and obsolete aside-N folders from it. "
+#define SHRINK_STATE \
+    "delete keys (`phalanx du` lists the largest), run `phalanx compact REVISION` with the " \
+    "current revision from `phalanx status`"
 
 /* clang-format off */
 const struct findings_rule findings__rules[] = {

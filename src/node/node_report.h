@@ -408,7 +408,7 @@ struct node_report {
     struct node_load load;
     struct node_connections connections;
     struct node_cpu cpu;
-    uint64_t reclaimable_bytes;      /* of the disk: the log and history that give way when needed */
+    uint64_t reclaimable_bytes; /* of the disk: the log and history that give way when needed */
     uint64_t health_successes_total; /* responses of etcd's /health */
     uint64_t health_failures_total;
     struct node_backup backup;

@@ -10,7 +10,8 @@
 static uint64_t read_quota(const char *folder) {
     uint64_t quota_us;
     uint64_t period_us;
-    return cgroup_cpu_quota(folder, &quota_us, &period_us) ? quota_us / period_us : CGROUP_UNLIMITED;
+    return cgroup_cpu_quota(folder, &quota_us, &period_us) ? quota_us / period_us
+                                                           : CGROUP_UNLIMITED;
 }
 
 /* sched_getaffinity() fails on a machine with more CPUs than cpu_set_t holds. */

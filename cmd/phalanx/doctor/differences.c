@@ -120,8 +120,8 @@ static void compare_setting(struct doctor *d, const char *name) {
     for (size_t i = 0; i < sizeof shared_settings / sizeof *shared_settings; i++)
         if (strstr(shared_settings[i].names, word)) {
             c.severity = DOCTOR_WARNING;
-            failure_print(&action, "set the same %s on every member: %s. " FINDINGS_ROLLING_RESTART, name,
-                          shared_settings[i].effect);
+            failure_print(&action, "set the same %s on every member: %s. " FINDINGS_ROLLING_RESTART,
+                          name, shared_settings[i].effect);
         }
     for (size_t i = 0; i < d->member_count; i++)
         c.values[i] = doctor_setting(&d->members[i], prefix);
@@ -146,7 +146,8 @@ static void compare_protection(struct doctor *d, enum node_protection protection
     struct comparison c = {.check = "security",
                            .subject = subject,
                            .severity = DOCTOR_WARNING,
-                           .action = "give every member the same keys and TLS settings, in the steps of docs/tls.md#turn-it-on-in-a-running-cluster"};
+                           .action = "give every member the same keys and TLS settings, in the "
+                                     "steps of docs/tls.md#turn-it-on-in-a-running-cluster"};
     for (size_t i = 0; i < d->member_count; i++) {
         const struct node_report *report = d->members[i].report;
         if (report && ((report->protections.on | report->protections.off) >> protection & 1))

@@ -30,7 +30,8 @@ static bool is_member(const struct node_report *report, struct bytes name) {
 }
 
 /* A node need not list itself. */
-static bool is_outdated(const struct doctor_member *m, struct bytes peers, struct failure *ret_why) {
+static bool is_outdated(const struct doctor_member *m, struct bytes peers,
+                        struct failure *ret_why) {
     for (size_t i = 0; i < m->report->member_count; i++) {
         const struct node_member *other = &m->report->members[i];
         if (other->is_voter && strcmp(other->name, m->name) != 0 && !is_listed(peers, other->name))
@@ -73,15 +74,18 @@ static void check_expected_voters(struct doctor *d, const struct doctor_member *
         return;
     struct doctor_problem *p = add_note(d, m, "BOOTSTRAP_EXPECT");
     failure_print(&p->text,
-                  "%s has BOOTSTRAP_EXPECT=%lu, so a restore would not bring back all %" PRIu32 " voters",
+                  "%s has BOOTSTRAP_EXPECT=%lu, so a restore would not bring back all %" PRIu32
+                  " voters",
                   m->name, expected, m->status.voter_count);
-    failure_print(&p->action, "set BOOTSTRAP_EXPECT=%" PRIu32 " on every member. " FINDINGS_ROLLING_RESTART,
+    failure_print(&p->action,
+                  "set BOOTSTRAP_EXPECT=%" PRIu32 " on every member. " FINDINGS_ROLLING_RESTART,
                   m->status.voter_count);
 }
 
 void doctor_check_membership(struct doctor *d, const struct doctor_member *m) {
-    /* phalanx-etcd has no GRPC_ADDR. Installers such as kubeadm never update its --initial-cluster. */
-    if (m->status.voter_count == 0 || doctor_setting(m, "GRPC_ADDR=").len == 0)
+    /* A separate peer port suggests phalanx-etcd, whose --initial-cluster is normally outdated:
+     * installers such as kubeadm never update it. */
+    if (m->status.voter_count == 0 || doctor_setting(m, "LISTEN_PEER=").len > 0)
         return;
     struct bytes peers = doctor_setting(m, "PEERS=");
     if (peers.len > 0)

@@ -2,6 +2,7 @@
 """A real Prometheus on a running cluster: what the alerts and Grafana's board ask for is there, no alert
 comes while all is well, and one does when a node is gone."""
 
+import contextlib
 import json
 import pathlib
 import re
@@ -19,6 +20,7 @@ from support import Skip, expect, main, network, test  # noqa: E402
 from support.story import ROOT, wait_until  # noqa: E402
 
 REGIONS = {"a": "jnb", "b": "lhr", "c": "ord"}
+ETCD_FOLDER = subprocess.check_output([ROOT / "test/foreign/tools.sh", "etcd"], text=True).strip()
 
 
 class Prometheus:
@@ -138,6 +140,45 @@ def who_is_gone_raises_an_alert(story):
             node.kill()
     wait_until(lambda: prometheus.alerts("pending") >= {"PhalanxClusterDown", "PhalanxNodeDown"}, 60,
                "that Prometheus misses all nodes")
+
+
+def metric_types(text):
+    return dict(re.findall(r"(?m)^# TYPE (\w+) (\w+)$", text))
+
+
+def start_etcd(story):
+    """Two members, because some metrics exist only with a peer. Returns their processes."""
+    peers = {name: f"http://127.0.0.1:{name}2380" for name in "12"}
+    processes = []
+    for name, peer_url in peers.items():
+        client_url = f"http://127.0.0.1:{name}2379"
+        processes.append(subprocess.Popen(
+            [f"{ETCD_FOLDER}/etcd", "--name", name, "--metrics", "extensive", "--log-level", "fatal",
+             "--listen-client-urls", client_url, "--advertise-client-urls", client_url,
+             "--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url,
+             "--initial-cluster", ",".join(map("=".join, peers.items()))], cwd=story.directory))
+        story.at_end(processes[-1].wait)
+        story.at_end(processes[-1].kill)
+    return processes
+
+
+@test
+def metrics_with_etcds_names_have_etcds_types(story):
+    network.enter()
+    ours = {name: kind for name, kind in metric_types(story.server().start().http("/metrics")[1]).items()
+            if not name.startswith("phalanx_")}
+    _, peer = start_etcd(story)
+    theirs = {}
+
+    def etcd_has(names):
+        with contextlib.suppress(OSError), urllib.request.urlopen("http://127.0.0.1:12379/metrics", timeout=5) as page:
+            theirs.update(metric_types(page.read().decode()))
+        return names <= theirs.keys()
+
+    wait_until(lambda: etcd_has(ours.keys() - {"etcd_network_peer_sent_failures_total"}), 90, "etcd's metrics")
+    peer.kill()
+    wait_until(lambda: etcd_has(ours.keys()), 60, "a failed message to the peer")
+    expect(ours.items() <= theirs.items(), ours.items() - theirs.items())
 
 
 if __name__ == "__main__":

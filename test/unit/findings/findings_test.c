@@ -525,7 +525,8 @@ static void names_a_throttled_node_but_no_burst_or_occasional_throttling(void **
     report.cpu.throttled.percent = 90;
     pass(MINUTE);
     finds("PhalanxCpuStarved", "node-0",
-          "node-0 is short of CPU: it is throttled in 90 % of the scheduler's periods, by a CPU limit of 125 millicores");
+          "node-0 is short of CPU: it is throttled in 90 % of the scheduler's periods, by a CPU "
+          "limit of 125 millicores");
     report.cpu.throttled.percent = 0;
     pass(2 * MINUTE);
     finds_nothing();
@@ -539,7 +540,8 @@ static void names_a_node_with_much_steal_time(void **state) {
     report.cpu.steal.percent = 43;
     pass(MINUTE);
     finds("PhalanxCpuStarved", "node-0",
-          "node-0 is short of CPU: steal time is 43 %, so its virtual machine is throttled or on an overloaded host");
+          "node-0 is short of CPU: steal time is 43 %, so its virtual machine is throttled or on "
+          "an overloaded host");
 }
 
 static void says_that_no_second_copy_fits_unless_history_gives_way(void **state) {
@@ -553,7 +555,8 @@ static void says_that_no_second_copy_fits_unless_history_gives_way(void **state)
     status.copy_missing_bytes = 50000000;
     pass(MINUTE);
     finds("PhalanxNoRepairSpace", "node-0",
-          "node-0 lacks 50 MB of disk space for a second copy of the state, which a snapshot, a restore or a defragmentation needs");
+          "node-0 lacks 50.0 MB of disk space for a second copy of the state, which a snapshot, a "
+          "restore or a defragmentation needs");
 }
 
 static void blames_the_disk_if_a_snapshot_does_not_fit(void **state) {

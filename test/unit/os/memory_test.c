@@ -49,7 +49,7 @@ static void container_sees_its_group_at_the_top(void **state) {
 static void first_version_counts_too(void **state) {
     temporary_write(*state, "proc/self/cgroup", "9:cpu,cpuacct:/a\n4:memory:/docker/17\n0::/\n");
     temporary_write(*state, "sys/fs/cgroup/memory/docker/17/memory.limit_in_bytes",
-               "9223372036854771712\n");
+                    "9223372036854771712\n");
     temporary_write(*state, "sys/fs/cgroup/memory/memory.limit_in_bytes", "50331648\n");
     assert_int_equal(limit(*state), 48 * MIB);
 }

@@ -14,7 +14,8 @@
 static void shrink(struct disk_trend *trend, uint64_t *free_bytes, size_t samples, uint64_t step) {
     for (size_t i = 0; i < samples; i++) {
         *free_bytes -= step;
-        disk_trend_add(trend, (struct disk_sample){(trend->count + 1) * DISK_TREND_SAMPLE_MS, *free_bytes, 0});
+        disk_trend_add(trend, (struct disk_sample){(trend->count + 1) * DISK_TREND_SAMPLE_MS,
+                                                   *free_bytes, 0});
     }
 }
 
