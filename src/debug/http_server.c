@@ -4,7 +4,7 @@
 
 #include "base/bounds.h"
 
-#include <civetweb.h>
+#include <civetweb_hooks.h>
 
 #include <errno.h>
 #include <pthread.h>
@@ -180,7 +180,7 @@ void http_server_free(struct http_server *server) {
     if (!server)
         return;
     http__parking_stop(server->parking);
-    mg_stop(server->web);
+    mg_stop_now(server->web);
     mg_exit_library();
     http__parking_free(server->parking);
     free(server);
