@@ -165,6 +165,7 @@ static void fill_self(struct server *s, const struct node_status *status,
     self->disk_is_full = status->disk_is_full;
     self->needs_compaction = status->needs_compaction;
     self->can_defragment = status->can_defragment;
+    self->state_disk_bytes = status->state_disk_bytes;
     self->term = status->term;
     self->leader = status->leader;
     self->log = (struct node_log){.first = status->first_index,

@@ -96,6 +96,7 @@ struct node_status {
     bool needs_compaction; /* the state is well above its quota, whether or not it refuses puts */
     bool can_defragment;   /* by itself, when that is due */
     enum node_defragment_obstacle defragment_obstacle;
+    uint64_t state_disk_bytes;   /* disk space for the state and its copy; 0: unknown or full */
     uint64_t copy_missing_bytes; /* disk space that a second copy of the state lacks; 0: it fits */
     bool lacks_snapshot_space;   /* the last snapshot from a peer failed for lack of disk space */
     uint64_t damaged_records;
