@@ -31,7 +31,9 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxDiskFull",           CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "disk_full",           findings__disk_full,
         "extend the volume, or delete keys and compact; `phalanx du` lists the largest"},
     {"PhalanxSnapshotNoSpace",    CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "disk_free_bytes",     findings__snapshot_no_space,
-        ADD_SPACE "Or " SHRINK_STATE ", and wait: the leader retries by itself"},
+        ADD_SPACE "Or " SHRINK_STATE ", and wait: the leader retries by itself. If the member's own "
+        "old state fills the disk, and `phalanx ok-to-stop NAME` succeeds: stop it, delete the folders state* "
+        "in its data directory (keep all other files), and start it again"},
     {"PhalanxDamage",             CRITICAL, ITSELF, CAUSE,    0,   0, "timeline", "",                    findings__damage,
         "let the node repair itself. If the corruption recurs, replace the disk, but only while "
         "`phalanx ok-to-stop NAME` succeeds"},

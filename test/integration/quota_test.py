@@ -130,7 +130,7 @@ def deleting_small_keys_of_a_full_store_admits_no_large_puts(story):
 def doctor_says_that_automatic_defragmentation_is_off(story):
     server = story.server(STATE_MAX_MB=QUOTA_MB, STATE_AUTO_DEFRAG="false").start()
     fragment_until_refused(story, server)
-    wait_for_doctor(story, server, "STATE_AUTO_DEFRAG is off: run `etcdctl defrag`")
+    wait_for_doctor(story, server, "STATE_AUTO_DEFRAG is off: run `phalanx defrag`")
     maintain(server, "Defragment")
     expect(is_healthy(server) and not is_refused(server.client(), [0], b"v"))
 
