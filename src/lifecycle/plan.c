@@ -10,6 +10,7 @@
  * could have elected the proposer (thesis 3.6.1), and what still runs etcd can commit nothing. */
 #include "lifecycle/internal.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 /* How long a majority waits for the remaining nodes, in multiples of retry_ms. One of those may
@@ -52,6 +53,28 @@ static bool are_related(const struct lifecycle_standing *a, const struct lifecyc
     return lifecycle__covers(a, b) || lifecycle__covers(b, a);
 }
 
+/* All connected nodes name the oldest of their sources, so that they advise the same command. */
+static void refuse_unrelated(struct lifecycle *l, const struct lifecycle_known *peer) {
+    struct node_source oldest =
+        l->standing.is_restored ? l->standing.source : peer->standing.source;
+    char flags[128] = "";
+    for (size_t i = 0; i < l->peer_count; i++) {
+        const struct lifecycle_standing *other = &l->peers[i].standing;
+        if (other->is_restored && other->source.revision < oldest.revision)
+            oldest = other->source;
+    }
+    if (oldest.cluster_id != 0 && peer->standing.etcd.count == 0)
+        (void)snprintf(flags, sizeof flags,
+                       " (for a backup, use `-cluster %016" PRIx64 " -revision %" PRId64
+                       "`, not -time)",
+                       oldest.cluster_id, oldest.revision);
+    REFUSE(l,
+           "%.64s was restored from a different snapshot or point than %s: stop all members, and "
+           "restore each again with -replace and the same source and bump%s. To join a member that "
+           "already serves, start once with --rejoin",
+           peer->name, l->standing.is_restored ? "this node" : "another member", flags);
+}
+
 /* NULL: no restored node is connected, or two have unrelated data. Only `self` may have rank 0. */
 static const struct lifecycle_known *find_proposer(struct lifecycle *l,
                                                    const struct lifecycle_known *self) {
@@ -62,12 +85,7 @@ static const struct lifecycle_known *find_proposer(struct lifecycle *l,
             !lifecycle__is_expected(l, peer))
             continue;
         if (best && !are_related(&peer->standing, &best->standing)) {
-            REFUSE(
-                l,
-                "%s was restored from a different snapshot than %s: restore the same data with the "
-                "same flags on every member. To join a member that already serves, start once with "
-                "--rejoin",
-                peer->name, l->standing.is_restored ? "this node" : "another member");
+            refuse_unrelated(l, peer);
             return NULL;
         }
         if (peer->cluster_id == 0 && rank_of(&peer->standing) > 0 &&

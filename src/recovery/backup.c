@@ -14,13 +14,6 @@ struct merge {
     bool is_store_down;
 };
 
-int64_t recovery_backup_bump(const struct backup_archive *archive, int64_t revision) {
-    struct backup_totals totals = backup_totals(archive);
-    int64_t highest =
-        totals.revision < KV_LOAD_REVISION_MAX ? totals.revision : KV_LOAD_REVISION_MAX;
-    return recovery_safe_bump(totals.at_ms) + (highest > revision ? highest - revision : 0);
-}
-
 static enum status do_without(struct recovery *r) {
     failure_print(r->failure, "cannot check BACKUP_URL for newer writes: %s",
                   backup_problem(r->sources->backup));

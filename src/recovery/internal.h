@@ -36,6 +36,9 @@ MUST_USE enum status recovery__apply_log(struct recovery *r, struct store_surviv
 MUST_USE enum status recovery__apply_with_backup(struct recovery *r,
                                                  struct store_survivor *survivor);
 
+/* The amount to add to the revision of r->restore; 0: none. Warns if the revision would fall. */
+int64_t recovery__choose_bump(const struct recovery *r, const struct recovery_target *target);
+
 /* ---- Reporting (report.c) ------------------------------------------------------------------ */
 
 /* A kv_sink that counts progress. */
@@ -90,6 +93,8 @@ MUST_USE enum status recovery__kind_of(const char *path, enum recovery_kind *ret
 uint64_t recovery__fingerprint(const char *directory);
 void recovery__mark_converted(const char *directory);
 bool recovery__is_blank(const char *directory);
+/* The highest N of the folders aside-N; 0: none. */
+unsigned recovery__last_aside(const char *directory);
 
 /* Records that the data which an operator restores takes the place of member/. */
 MUST_USE enum status recovery__supersede_etcd(const char *directory, struct failure *failure);

@@ -1,17 +1,7 @@
-#include "os/clock.h"
 #include "recovery/internal.h"
 #include "store/owner.h"
 
 #include <stdio.h>
-
-/* An upper bound on the write rate of any cluster. */
-#define REVISIONS_PER_MS 1000
-
-int64_t recovery_safe_bump(uint64_t written_at_ms) {
-    uint64_t now_ms = clock_unix_ms();
-    uint64_t age_ms = written_at_ms > 0 && written_at_ms < now_ms ? now_ms - written_at_ms : 0;
-    return KV_REVISION_JUMP + (int64_t)age_ms * REVISIONS_PER_MS;
-}
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
@@ -141,18 +131,10 @@ static enum status begin(struct recovery *r, const struct recovery_target *targe
     return store_restore_new(target->directory, target->name, &r->restore);
 }
 
-/* An automatic restore may have continued these sources, at a far higher revision. */
-static int64_t safe_bump(struct recovery *r) {
-    struct backup_archive *backup = r->sources->backup;
-    int64_t own = recovery_safe_bump(r->result.written_at_ms);
-    if (!backup || backup_list(backup, 0) != STATUS_OK)
-        return own;
-    int64_t archived = recovery_backup_bump(backup, recovery__meta(r)->revision);
-    return archived > own ? archived : own;
-}
-
-static enum status bump(struct recovery *r, int64_t amount) {
-    r->result.bump = amount == RECOVERY_BUMP_SAFE ? safe_bump(r) : amount;
+static enum status bump(struct recovery *r, const struct recovery_target *target) {
+    r->result.bump = recovery__choose_bump(r, target);
+    if (r->result.bump == 0)
+        return STATUS_OK;
     enum status status = store_restore_bump(r->restore, r->result.bump);
     if (status == STATUS_INVALID)
         return FAILURE(r->failure, status, "the bumped revision would exceed 2^62");
@@ -179,8 +161,8 @@ enum status recovery_build(const struct recovery_sources *sources,
         status = begin(&r, target);
     if (status == STATUS_OK)
         status = read_sources(&r);
-    if (status == STATUS_OK && target->bump != 0)
-        status = bump(&r, target->bump);
+    if (status == STATUS_OK)
+        status = bump(&r, target);
     if (status == STATUS_OK && !target->is_starting)
         status = recovery_supersede_etcd(target->directory, failure);
     if (status == STATUS_OK)

@@ -64,15 +64,16 @@ MUST_USE enum status recovery_read(const struct recovery_sources *sources,
                                    struct store_restore **ret_scratch,
                                    struct recovery_result *ret_result, struct failure *failure);
 
-/* As recovery_target.bump, selects a bump of at least recovery_safe_bump(). */
+/* As recovery_target.bump, selects a bump past every revision that a client may have seen. */
 #define RECOVERY_BUMP_SAFE ((int64_t)-1)
-
-/* More revisions than a cluster can have made since the wall time `written_at_ms` (0: unknown). It
- * grows with time, so a second recovery from the same source also passes the first one. */
-int64_t recovery_safe_bump(uint64_t written_at_ms);
 
 /* The bump that raises `revision` above any that a cluster listed in `archive` can have reached. */
 int64_t recovery_backup_bump(const struct backup_archive *archive, int64_t revision);
+
+/* Like recovery_backup_bump() for `sources->backup`, and also above the revisions of the old data
+ * in `directory`, which the caller has locked. */
+int64_t recovery_replacing_bump(const struct recovery_sources *sources, const char *directory,
+                                int64_t revision);
 
 struct recovery_target {
     /* Holds no data, or is one of the sources, or is a blank node with a source in aside-N. Any

@@ -107,6 +107,10 @@ static struct listing list(const char *directory) {
     return found;
 }
 
+unsigned recovery__last_aside(const char *directory) {
+    return list(directory).last_aside;
+}
+
 /* Returns whether a cluster may have used the log. */
 static bool read_log(const char *directory, struct node_directory *d) {
     struct store_survivor *survivor;

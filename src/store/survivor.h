@@ -38,6 +38,10 @@ const char *store_survivor_problem(const struct store_survivor *survivor);
 MUST_USE enum status store_survivor_check(struct store_survivor *survivor, struct kv_meta *ret_meta,
                                           uint64_t *ret_bytes);
 
+/* The revision of the last flush, even if the rest of the state is corrupt. STATUS_CORRUPT. */
+MUST_USE enum status store_survivor_revision(struct store_survivor *survivor,
+                                             int64_t *ret_revision);
+
 /* Treat the state as empty from now on, for a log that begins with entry 1. */
 void store_survivor_ignore_state(struct store_survivor *survivor);
 

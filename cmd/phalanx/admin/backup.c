@@ -109,6 +109,28 @@ static void print_archive(const struct job *job, bool is_verified) {
     cli_json_end(&json);
 }
 
+/* The command names the cluster, because the archive holds a second one once this node serves. A
+ * time becomes absolute. Its revision would not do, because leases and users change between two
+ * revisions. */
+static void print_command_for_others(const struct job *job) {
+    const struct cli_flags *flags = job->flags;
+    char time[BACKUP_TIME_BYTES];
+    struct backup_span only = {0};
+    (void)backup_next_span(job->archive, &only); /* the restore has used a span */
+    printf("            phalanx backup restore");
+    cli_print_shell_word(stdout, bytes_of_text(job->invocation->arguments[0]));
+    printf(" -data-dir");
+    cli_print_shell_word(stdout, bytes_of_text(flags->data_dir));
+    printf(" -replace -cluster %016" PRIx64,
+           flags->cluster_id != 0 ? flags->cluster_id : only.cluster_id);
+    if (job->target.at_ms > 0)
+        printf(" -time %s", backup_print_time(time, job->target.at_ms));
+    if (job->target.revision > 0)
+        printf(" -revision %" PRId64, job->target.revision);
+    printf("%s%s\n", flags->has_no_bump ? " -no-bump" : "",
+           flags->allows_plaintext ? " -allow-plaintext" : "");
+}
+
 static void print_restored(const struct job *job, const struct kv_meta *meta, int64_t bump) {
     const struct cli_flags *flags = job->flags;
     struct json json = {.w = cli_stdout()};
@@ -129,8 +151,7 @@ static void print_restored(const struct job *job, const struct kv_meta *meta, in
     printf("%s: the first node of a new cluster\n", flags->data_dir);
     printf("  restored  revision %" PRId64 " of %s, %" PRIu64 " keys, state hash %016" PRIx64 "\n",
            meta->revision, time, meta->key_count, meta->hash);
-    if (*store_restore_aside(job->restore))
-        printf("  old data  %s/%s\n", flags->data_dir, store_restore_aside(job->restore));
+    cli_print_old_data(flags, store_restore_aside(job->restore));
     if (bump > 0)
         printf("  revision  bumped to %" PRId64 " and compacted: watchers will list again\n",
                meta->revision + bump);
@@ -138,8 +159,8 @@ static void print_restored(const struct job *job, const struct kv_meta *meta, in
         puts("  warning   revisions may repeat, and watchers of the old cluster may miss changes");
     puts("  note      locks, leases and passwords are back as they were then");
     cli_print_start(flags->data_dir, flags->node_id);
-    puts("  add more  the other nodes of PEERS or BOOTSTRAP_EXPECT start empty or restored, and "
-         "vote");
+    puts("  add more  start the other members empty, or restore the same point on each of them:");
+    print_command_for_others(job);
 }
 
 /* ---- Steps --------------------------------------------------------------------------------- */
@@ -193,7 +214,7 @@ static enum cli_exit restore(struct job *job) {
     struct kv_meta meta = *kv_machine_meta(store_restore_machine(job->restore));
     int64_t bump = 0;
     if (!job->flags->has_no_bump) {
-        bump = recovery_backup_bump(job->archive, meta.revision);
+        bump = recovery_replacing_bump(&job->reporter.sources, path, meta.revision);
         status = store_restore_bump(job->restore, bump);
     }
     if (status == STATUS_OK) /* after the bump, which fixes the family of the state */

@@ -84,15 +84,15 @@ static void print_history(const struct recovery_result *result) {
         printf("  note      phalanx-server compacts the history after HISTORY_MINUTES\n");
 }
 
-static void print_target(const char *path, const struct recovery_target *target,
+static void print_target(const struct cli_flags *flags, const struct recovery_target *target,
                          const struct recovery_result *result) {
+    const char *path = flags->data_dir;
     const char *name = target->name;
     printf("%s: made of it, the first node of a new cluster%s%s\n", path, name ? ": " : "",
            name ? name : "");
-    if (*result->aside)
-        printf("  old data  %s/%s\n", path, result->aside);
+    cli_print_old_data(flags, result->aside);
     print_history(result);
-    if (target->role == STORE_RESTORE_SHARED)
+    if (target->role == STORE_RESTORE_SHARED || result->kind == RECOVERY_SNAPSHOT)
         printf(
             "  note      repeat any later `cert revoke`, and later changes to users and roles\n");
     cli_print_start(path, name);
@@ -145,7 +145,7 @@ static enum cli_exit build(const struct cli_invocation *invocation, struct cli_s
         return CLI_EXIT_ERROR;
     print_source(flags, &s->result);
     if (!flags->is_json)
-        print_target(flags->data_dir, target, &s->result);
+        print_target(flags, target, &s->result);
     return CLI_EXIT_OK;
 }
 
@@ -175,7 +175,8 @@ enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
     if (url && *url && !cli_sources_open_backup(&s, flags, url))
         return CLI_USAGE("recover: BACKUP_URL: %s", s.failure.text);
     enum cli_exit end = build(invocation, &s, &target);
-    if (end == CLI_EXIT_OK && !s.sources.backup && !s.result.is_complete && !flags->is_json)
+    if (end == CLI_EXIT_OK && !s.sources.backup && !s.result.is_complete && !flags->is_json &&
+        s.result.kind == RECOVERY_DIRECTORY)
         puts("  note      a continuous backup may have newer writes: set BACKUP_URL to apply them");
     backup_close(s.sources.backup);
     return end;

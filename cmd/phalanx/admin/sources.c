@@ -49,6 +49,20 @@ bool cli_sources_finish(struct cli_sources *s, enum status status) {
     return status == STATUS_OK;
 }
 
+void cli_print_old_data(const struct cli_flags *flags, const char *aside) {
+    const char *data_dir = flags->data_dir;
+    if (!*aside)
+        return;
+    printf("  old data  %s/%s\n", data_dir, aside);
+    if (!flags->replaces) /* the old data was the source */
+        return;
+    printf("  to undo   phalanx recover");
+    cli_print_shell_word(stdout, bytes_of_text(data_dir));
+    printf("/%s -data-dir", aside);
+    cli_print_shell_word(stdout, bytes_of_text(data_dir));
+    puts(" -replace");
+}
+
 void cli_print_start(const char *data_dir, const char *node_id) {
     struct stat info;
     bool has_key = store_protection_was_on(data_dir, STORE_KEY_PROTECTION);

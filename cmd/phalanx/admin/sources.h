@@ -22,6 +22,10 @@ MUST_USE bool cli_sources_finish(struct cli_sources *s, enum status status);
 /* Set `sources.backup`, which the caller closes. False: `failure` names the invalid setting. */
 bool cli_sources_open_backup(struct cli_sources *s, const struct cli_flags *flags, const char *url);
 
+/* Prints where a restore has set the old data aside, and the command that brings it back. Prints
+ * nothing if `aside` is empty. */
+void cli_print_old_data(const struct cli_flags *flags, const char *aside);
+
 /* Prints the command that starts a restored directory, and the protection that it needs. */
 void cli_print_start(const char *data_dir, const char *node_id);
 

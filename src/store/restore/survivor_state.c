@@ -163,6 +163,21 @@ enum status store_survivor_check(struct store_survivor *survivor, struct kv_meta
     return status;
 }
 
+static enum status stop_walk(void *context, struct bytes key, struct bytes record) {
+    (void)context;
+    (void)key;
+    (void)record;
+    return STATUS_STALE;
+}
+
+enum status store_survivor_revision(struct store_survivor *survivor, int64_t *ret_revision) {
+    enum status status = store__survivor_records(survivor, stop_walk, NULL);
+    if (status != STATUS_OK && survivor->state.meta.revision == 0)
+        return status;
+    *ret_revision = survivor->state.meta.revision;
+    return STATUS_OK;
+}
+
 void store_survivor_ignore_state(struct store_survivor *survivor) {
     survivor->is_state_ignored = true;
 }
