@@ -23,11 +23,11 @@ scaled = $(shell echo $$((($(1) * $(PERCENT) + 99) / 100)))
 
 # Runs a test on the build that is shipped. Its target must depend on `release-programs`.
 RELEASE_BIN = $(CURDIR)/build/dist/tested/bin
-ON_RELEASE = env PHALANX_SERVER='$(RELEASE_BIN)/phalanx-server' PHALANX_CLI='$(RELEASE_BIN)/phalanx'
+ON_RELEASE = env PHALANX_SERVER="$(RELEASE_BIN)/phalanx-server" PHALANX_CLI="$(RELEASE_BIN)/phalanx"
 
 CHAOS = $(ON_RELEASE) scripts/chaos.sh $(if $(PHALANX_SEED),--seed $(PHALANX_SEED))
 
-# With cgroup v2, `make large-entries` and `make noisy` must run under a command that gives them a cgroup.
+# With cgroup v2, `make large-entries`, `mesh` and `noisy` must run under a command that gives them a cgroup.
 ifneq ($(and $(wildcard /sys/fs/cgroup/cgroup.controllers),$(wildcard /run/systemd/system)),)
 UNDER ?= systemd-run --scope -p Delegate=yes
 endif
@@ -152,7 +152,7 @@ RELEASE_BASE = $(if $(filter archive test-all dist% release%,$(GOALS)),--build-a
 
 in-container: ## run GOALS= in the pinned Debian container of the workflows; needs Docker
 	docker build --tag phalanx-ci $(RELEASE_BASE) $(DOCKER_BUILD_OPTIONS) --file .ci/Dockerfile scripts
-	docker run --rm --init $(DOCKER_OPTIONS) --env CI --env IO_PATHS --volume /tmp --volume '$(CURDIR):/src' \
+	docker run --rm --init $(DOCKER_OPTIONS) --env CI --env IO_PATHS --volume /tmp --volume "$(CURDIR):/src" \
 	  phalanx-ci make $(GOALS)
 
 ##@ Sanitizers, fuzzers and simulations
@@ -254,6 +254,7 @@ mesh: release-programs ## chaos in five emulated regions, also with loss, large 
 	$(CHAOS) --driver lossy --rounds $(call scaled,5)
 	test/upgrade/run.sh -- $(CHAOS) --driver mixed --rounds $(call scaled,5)
 	PHALANX_ROUNDS=1 $(ON_RELEASE) /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays
+	test/upgrade/run.sh -- $(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/fleet_test.py
 
 harmless-faults: release-programs ## overlap faults that damage no data; the cluster must recover by itself; needs root
 	scripts/setup.sh test
@@ -394,7 +395,7 @@ bench: build ## measure this build, beside etcd where it is installed
 
 bench-dist: archive ## the same for the release archive
 	scripts/setup.sh test
-	BENCH_PROGRAMS=build/dist/root/bin BENCH_BEFORE=$${BENCH_BEFORE:-$(CURDIR)/build/bin} test/bench/run.sh
+	BENCH_PROGRAMS=build/dist/root/bin BENCH_BEFORE=$${BENCH_BEFORE:-$$PWD/build/bin} test/bench/run.sh
 
 bench-page: archive ## measure the release archive and update docs/benchmarks.md; needs root and Go
 	scripts/setup.sh test

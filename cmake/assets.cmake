@@ -1,7 +1,7 @@
 # Run by the build: writes a C file with the compressed content of files, as
 # the table that src/debug/assets.h declares.
 #
-#   cmake -DFILES=a.html,b.js -DGZIP=/bin/gzip -DOUTPUT=assets_table.c -P assets.cmake
+#   cmake -DFILES='a.html;b.js' -DGZIP=/bin/gzip -DOUTPUT=assets_table.c -P assets.cmake
 
 set(type_html "text/html; charset=utf-8")
 set(type_css "text/css; charset=utf-8")
@@ -11,7 +11,6 @@ set(type_svg "image/svg+xml")
 set(arrays "")
 set(table "")
 set(number 0)
-string(REPLACE "," ";" FILES "${FILES}")
 foreach(file IN LISTS FILES)
   get_filename_component(name ${file} NAME)
   string(REGEX REPLACE ".*\\." "" ending ${name})

@@ -34,7 +34,7 @@ install(DIRECTORY docs DESTINATION share/doc/phalanx
 
 # The unit names the programs where they are installed, which is known only then.
 install(CODE "
-  file(READ ${CMAKE_SOURCE_DIR}/deploy/phalanx.service unit)
+  file(READ \"${CMAKE_SOURCE_DIR}/deploy/phalanx.service\" unit)
   string(REPLACE /usr/local/ \${CMAKE_INSTALL_PREFIX}/ unit \"\${unit}\")
-  file(WRITE ${manual}/phalanx.service \"\${unit}\")")
+  file(WRITE \"${manual}/phalanx.service\" \"\${unit}\")")
 install(FILES ${manual}/phalanx.service DESTINATION lib/systemd/system)

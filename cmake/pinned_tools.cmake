@@ -18,12 +18,12 @@ block(PROPAGATE CMAKE_PREFIX_PATH CMAKE_C_FLAGS_INIT CMAKE_EXE_LINKER_FLAGS_INIT
 
   # The tools bring other versions of some libraries, so those of the release come first.
   set(CMAKE_PREFIX_PATH ${release} ${tools})
-  set(CMAKE_C_FLAGS_INIT "-isystem ${release}/include")
+  set(CMAKE_C_FLAGS_INIT "-isystem \"${release}/include\"")
 
   # The programs run on the pinned glibc, as the system's may be too old. Unlike RUNPATH, RPATH also
   # applies to the libraries that they load.
   file(GLOB loader ${release}/*/sysroot/lib64/ld-linux*)
   get_filename_component(glibc ${loader} DIRECTORY)
   set(CMAKE_EXE_LINKER_FLAGS_INIT
-    "-Wl,--dynamic-linker=${loader},--disable-new-dtags,-rpath,${glibc}:${release}/lib")
+    "\"-Wl,--dynamic-linker=${loader},--disable-new-dtags,-rpath,${glibc}:${release}/lib\"")
 endblock()

@@ -27,7 +27,7 @@ endfunction()
 # Where "headers in quotes" are found. Not -I: <status.h> and its like are other people's.
 function(phalanx_include target visibility)
   foreach(folder IN LISTS ARGN)
-    target_compile_options(${target} ${visibility} "SHELL:-iquote ${CMAKE_SOURCE_DIR}/${folder}")
+    target_compile_options(${target} ${visibility} "SHELL:-iquote \"${CMAKE_SOURCE_DIR}/${folder}\"")
   endforeach()
 endfunction()
 

@@ -9,6 +9,7 @@ cmd/launcher/main.c explains the layout.
 import os
 import platform
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -39,13 +40,13 @@ def output_of(*command: str | Path) -> str:
 def compile_programs(options: list[str]) -> None:
     """With the host's compiler, against the pinned C library."""
     search = ":".join(map(str, LIBRARY_FOLDERS))
+    flags = [f"--sysroot={SYSROOT}", f"-B{SYSROOT}/usr/lib64", f"-Wl,-rpath-link,{search}", "-Wl,--build-id",
+             "-idirafter", f"{PREFIX}/include", f"-ffile-prefix-map={ROOT}/="]
     run("cmake", "-S", ROOT, "-B", BUILD, "-GNinja", "-DPHALANX_TESTS=OFF", "-DPHALANX_FETCH_ALL=ON",
         f"-DCMAKE_PREFIX_PATH={PREFIX}", f"-DPROTOC={shutil.which('protoc')}",
         "-DPROTOBUF_PROTOS=/usr/include",
         f"-DPHALANX_UPB_GENERATOR={ROOT}/build/third_party/protoc-gen-upb",
-        f"-DCMAKE_C_FLAGS=--sysroot={SYSROOT} -B{SYSROOT}/usr/lib64 -Wl,-rpath-link,{search}"
-        " -Wl,--build-id"
-        f" -idirafter {PREFIX}/include -ffile-prefix-map={ROOT}/=", *options)
+        f"-DCMAKE_C_FLAGS={shlex.join(flags)}", *options)
     run("cmake", "--build", BUILD, "--target", "manual", "launchers")
 
 

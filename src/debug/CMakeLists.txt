@@ -5,7 +5,7 @@ phalanx_room(debug ROOMS health series ground PRIVATE civetweb z)
 find_program(ESBUILD esbuild REQUIRED)
 file(GLOB modules CONFIGURE_DEPENDS page/*.js)
 list(REMOVE_ITEM modules ${CMAKE_CURRENT_SOURCE_DIR}/page/load.js)
-list(TRANSFORM modules REPLACE "(.+)" "export * from '\\1';\n" OUTPUT_VARIABLE exports)
+list(TRANSFORM modules REPLACE "(.+)" "export * from \"\\1\";\n" OUTPUT_VARIABLE exports)
 list(JOIN exports "" exports)
 set(entry ${CMAKE_CURRENT_BINARY_DIR}/modules.js)
 set(dashboard ${CMAKE_CURRENT_BINARY_DIR}/dashboard.js)
@@ -25,12 +25,11 @@ list(APPEND assets
   ${dashboard}
   ${CMAKE_SOURCE_DIR}/third_party/uplot/uplot.js
   ${CMAKE_SOURCE_DIR}/third_party/uplot/uplot.css)
-string(REPLACE ";" "," asset_list "${assets}")
 set(table ${CMAKE_CURRENT_BINARY_DIR}/assets_table.c)
 set(embed ${CMAKE_SOURCE_DIR}/cmake/assets.cmake)
 add_custom_command(
   OUTPUT ${table}
-  COMMAND ${CMAKE_COMMAND} -DFILES=${asset_list} -DGZIP=${GZIP} -DOUTPUT=${table} -P ${embed}
+  COMMAND ${CMAKE_COMMAND} "-DFILES=${assets}" -DGZIP=${GZIP} -DOUTPUT=${table} -P ${embed}
   DEPENDS ${assets} ${embed}
   COMMENT "Compressing the dashboard"
   VERBATIM)

@@ -5,6 +5,7 @@ import pathlib
 import pty
 import re
 import select
+import shlex
 import signal
 import subprocess
 
@@ -106,7 +107,7 @@ def a_job_keeps_the_terminal_and_its_own_token(story):
         return shown
 
     job = "echo pid $$ $((6*7))!; while read a </dev/tty; do echo got-$a; done"
-    pid = int(re.search(rb"pid (\d+)", enter(f"{CLI} lock tty -ttl 5m -- sh -c '{job}'\n", "42!"))[1])
+    pid = int(re.search(rb"pid (\d+)", enter(f"{shlex.quote(CLI)} lock tty -ttl 5m -- sh -c '{job}'\n", "42!"))[1])
     enter("one\n", "got-one")
     enter("\x1a", "Stopped")
     # The shell waits only for its own child. Until the job has stopped too, its pending read can take a letter.
@@ -116,7 +117,7 @@ def a_job_keeps_the_terminal_and_its_own_token(story):
     enter("\x03", "%%")
     enter("echo status $?\n", "status 130")
     expect(queue(sh, "tty") == [])
-    enter(f"{CLI} put k v -ttl 1h\n", "\nlease ")
+    enter(f"{shlex.quote(CLI)} put k v -ttl 1h\n", "\nlease ")
 
 
 def wait_for_value(sh, value):
@@ -149,17 +150,17 @@ def a_registration_follows_its_check_and_outlasts_its_lease(story):
 @test
 def a_service_is_unregistered_before_it_drains(story):
     sh = Shell(story.server().start().address)
-    script = f"""trap '{CLI} get web -timeout 60s; echo " signalled"' HUP TERM QUIT; echo ready
+    script = """trap '"$0" get web -timeout 60s; echo " signalled"' HUP TERM QUIT; echo ready
                  while [ ! -e end ]; do sleep 0.1; done"""
     service = Background(story, sh.address, "register", "web", "a", "-ttl", short_ttl(), "--",
-                         "env", "--default-signal", "sh", "-c", script).wait_for("ready")
+                         "env", "--default-signal", "sh", "-c", script, CLI).wait_for("ready")
     for count, number in enumerate((signal.SIGHUP, signal.SIGQUIT, signal.SIGTERM)):
         wait_for_value(sh, b"a")
         service.send_signal(number)
         wait_until(lambda count=count: service.output().count("signalled") > count, 30, "the handler")
         expect(service.output().count("no such key") == count, service.output())
-    worker = f"trap '' TERM; (while {CLI} get other; do sleep 0.1; done; echo drained) &"
-    done = sh("register", "other", "b", "--", "sh", "-c", f"until {CLI} get other; do sleep 0.1; done; {worker}")
+    worker = """trap '' TERM; (while "$0" get other; do sleep 0.1; done; echo drained) &"""
+    done = sh("register", "other", "b", "--", "sh", "-c", f'until "$0" get other; do sleep 0.1; done; {worker}', CLI)
     expect(b"drained" in done[1] and sh.ok("scan") == b"", done)
     (story.directory / "end").touch()
     expect(service.wait(60) == OK)

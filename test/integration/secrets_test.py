@@ -4,6 +4,7 @@
 import json
 import pathlib
 import re
+import shlex
 import subprocess
 import urllib.error
 import urllib.request
@@ -72,7 +73,7 @@ def a_child_process_gets_the_name_of_the_context_and_none_of_its_secrets(story):
     folder.mkdir(parents=True)
     (folder / "admin").write_text(f"PHALANX_ADDR={node.address}\nPHALANX_USER=ann:hunter2\nPHALANX_CLUSTER_KEY={OLD}\n")
     expect(story.cli("context", "use", "admin", **home).status == 0)
-    script = f"env; {CLI} put a/child yes"
+    script = f"env; {shlex.quote(CLI)} put a/child yes"
     for words in (["lock", "a/lock", "--", "sh", "-c", script], ["elect", "a/vote", "me", "--", "sh", "-c", script]):
         done = story.cli(*words, **home)
         expect(done.status == 0 and "revision" in done.out and not re.search(f"hunter2|{OLD}", done.out), done)

@@ -42,7 +42,8 @@ class Operator(Shell):
 
     def recipe(self, time, *import_flags):
         """The pipeline's status is that of the import."""
-        line = f"{CLI} export -prefix app/ -before {time} -timeout 60s | {CLI} import {' '.join(import_flags)}"
+        cli = shlex.quote(CLI)
+        line = f"{cli} export -prefix app/ -before {time} -timeout 60s | {cli} import {' '.join(import_flags)}"
         done = subprocess.run(line, shell=True, capture_output=True, text=True, check=False,
                               env={**os.environ, **self.environment})
         return done.returncode, done.stderr
