@@ -45,7 +45,7 @@ build_packages=(
     libgrpc-dev
     libisal-dev
     libjson-c-dev
-    'libllhttp-dev|node-llhttp' # the second has llhttp's C files, and needs no Node.js
+    'libllhttp-dev|node-llhttp' # on Debian 12, the second has llhttp's C files, and needs no Node.js
     liblmdb-dev
     libnghttp2-dev
     libprotobuf-dev
@@ -135,7 +135,7 @@ package_packages=(
 )
 
 usage() {
-    echo "usage: scripts/setup.sh [build|quick|test|suite|lint|debootstrap|containers|systemd|docker|go|node|java|fuzz|browser|model|runtime|package|patroni|proxies|python-clients|arm64|libraries]" >&2
+    echo "usage: scripts/setup.sh [build|quick|test|suite|lint|debootstrap|containers|systemd|go|node|java|fuzz|browser|model|runtime|package|patroni|proxies|python-clients|arm64|libraries]" >&2
     exit 2
 }
 
@@ -152,9 +152,12 @@ case "${1:-all}" in
         command -v npm >/dev/null || wanted+=(npm)
         ;;
     debootstrap) wanted=(debootstrap) ;;
-    containers) wanted=(binutils debootstrap iptables) ;;
-    systemd) wanted=(curl dbus dpkg-dev iptables systemd) ;;
-    docker) wanted=(docker.io) ;;
+    containers)
+        wanted=(binutils debootstrap iptables)
+        # Debian's engine would replace one of another origin.
+        command -v dockerd >/dev/null || [ -n "${DOCKER_HOST:-}" ] || [ -e /var/run/docker.sock ] || wanted+=(docker.io)
+        ;;
+    systemd) wanted=(curl dbus dpkg-dev iptables socat systemd) ;;
     go) wanted=(golang-go) ;;
     node) wanted=(npm) ;;
     java) wanted=(default-jdk-headless maven) ;;
@@ -266,10 +269,17 @@ stop_new_services() {
     done
 }
 
+is_installed() { # a|b
+    local found
+    found=$(grep -xF -- "${1//|/$'\n'}" <<<"$installed") || return 1
+    # After Debian 12 and Ubuntu 24.04, node-llhttp has no C files, but Node.js still installs it.
+    [[ $found != node-llhttp || $(dpkg-query -L node-llhttp) == */usr/share/llhttp/llhttp.c* ]]
+}
+
 installed=$(installed_packages)
 missing=()
 for entry in "${wanted[@]}"; do
-    if ! grep -qxF -- "${entry//|/$'\n'}" <<<"$installed"; then
+    if ! is_installed "$entry"; then
         missing+=("$entry")
     elif [ "$entry" = libgrpc-dev ]; then
         check_grpc "$(dpkg-query -W -f='${Version}' libgrpc-dev)"

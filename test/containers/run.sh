@@ -25,6 +25,4 @@ if [ "$(id -u)" -ne 0 ]; then
     exit 1
 fi
 scripts/setup.sh containers
-# Debian's engine would replace one of another origin.
-command -v dockerd >/dev/null || [ -n "${DOCKER_HOST:-}" ] || [ -e /var/run/docker.sock ] || scripts/setup.sh docker
 PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1 exec /usr/bin/python3 test/containers/stages.py "$@"

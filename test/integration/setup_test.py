@@ -67,6 +67,14 @@ def installs_the_package_that_apt_offers(story):
 
 
 @test
+def node_llhttp_counts_only_if_it_has_the_c_files(story):
+    for file, is_enough in (("/usr/share/llhttp/llhttp.c", True), ("/usr/share/nodejs/llhttp/package.json", False)):
+        dpkg = f'if [ "$1" = -L ]; then echo {file}; else echo installed node-llhttp; fi'
+        done, calls = make_run(story, **apt() | {"dpkg_query": dpkg})
+        expect(done.returncode == 0 and ("libllhttp-dev" not in calls) == is_enough, done, calls)
+
+
+@test
 def uses_a_container_where_a_native_build_cannot_work(story):
     macos = {"micromamba": "echo __osx=15.0=0"}
     for system in ({}, macos, apt(version="1.30.2-3"), apt(lacks="libwslay-dev"), apt() | NO_ROOT):
