@@ -22,3 +22,26 @@ jobs:
           persist-credentials: false
       # The tests mount file systems and create network namespaces.
       - run: make in-container GOALS='${{ matrix.goal }}' DOCKER_OPTIONS=--privileged
+
+  # The README's commands as a new user runs them: without a container, with sudo, and on the system's packages.
+  quick-start:
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [ubuntu-24.04, ubuntu-latest] # actionlint does not know ubuntu-26.04 yet
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 45
+    env:
+      CONTAINER: none # the fallback to Docker would hide a failure
+    defaults:
+      run:
+        working-directory: My Projects/phalanx
+    steps:
+      - run: git config --global core.autocrlf true
+        working-directory: .
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+          path: My Projects/phalanx
+      - run: make run
+      - run: make test
