@@ -176,6 +176,14 @@ run_row() { # name command
     print_result "$1"
 }
 
+check_machine() {
+    local name due=()
+    while read -r name _; do
+        ! is_due "$name" || due+=("$name")
+    done <<<"$rows"
+    [ ${#due[@]} -eq 0 ] || scripts/verify_preflight.sh "${due[@]}"
+}
+
 mode=run
 if [[ ${1:-} =~ ^(list|remaining|summary)$ ]]; then
     mode=$1
@@ -187,9 +195,14 @@ if [ "$mode" = list ]; then
 fi
 
 rows=$(select_rows "${@:-release}")
+if ! git rev-parse --verify HEAD >/dev/null; then
+    echo "verify: the checks need Git, and a clone of the repository with its history" >&2
+    exit 1
+fi
 version=$(sed -n 's/^project(phalanx VERSION \([0-9.]*\) .*/\1/p' CMakeLists.txt)
 current_sources=$(sources_id)
 results=build/verify/$version
+check_machine
 mkdir -p "$results"
 echo "verify: the logs are in $results"
 status=0

@@ -14,6 +14,11 @@ NOT_CHECKS = {"run", "run-native", "cluster", "help", "help-all", "setup", "prog
               "package", "archive", "dist", "clean", "format", "board", "release-programs", "heap-sweep"}
 PARTS_OF_TIERS = {"test-native", "test-all-native", "integration", "verify-all"}
 
+REAL_TOOLS = ["awk", "bash", "cat", "cp", "cut", "dirname", "git", "grep", "mkdir", "sed", "sh", "sha256sum", "sort",
+              "stat", "touch", "xargs"]
+READY_MACHINE = {"id": "echo 0", "unshare": "", "micromamba": "", "dockerd": "", "docker": "exit 1",
+                 "df": f"echo; echo disk 0 0 {20 << 20}"}
+
 
 def verify(*words, root=ROOT, **environment):
     return subprocess.run([root / "scripts/verify.sh", *words], env=os.environ | environment, capture_output=True,
@@ -83,10 +88,22 @@ class Checkout:
 
     def __init__(self, story):
         self.root = story.directory
-        copy_into(self.root, "scripts/verify.sh", "docs/benchmarks.md", ".gitignore")
+        copy_into(self.root, "scripts/verify.sh", "scripts/verify_preflight.sh", "docs/benchmarks.md", ".gitignore")
+        write_script(self.root / "scripts/setup.sh", 'echo "$1" >>build/installed')
+        self.mock(**READY_MACHINE)
+        for name in REAL_TOOLS:
+            (self.root / "build" / name).symlink_to(require(name))
         write_script(self.root / "build/make", 'cat; echo "$1" >>build/made; eval "$ACTION"; [ "$1" != "$FAILING" ]')
         self.git("init", "--quiet")
         self.first = self.commit("CMakeLists.txt", "project(phalanx VERSION 2.7.0 LANGUAGES C)")
+
+    def mock(self, **bodies):
+        """None uninstalls a program."""
+        for name, body in bodies.items():
+            if body is None:
+                (self.root / "build" / name).unlink()
+            else:
+                write_script(self.root / "build" / name, body)
 
     def git(self, *words):
         command = [require("git"), "-c", "user.name=test", "-c", "user.email=test@example.com", *words]
@@ -101,7 +118,8 @@ class Checkout:
     def verify(self, *selections, **environment):
         """The exit status, and the targets that ran. Sets `shown` to each row's last line, without its name."""
         (self.root / "build/made").write_text("")
-        done = verify(*selections, root=self.root, PATH=f"{self.root}/build:{os.environ['PATH']}", **environment)
+        done = verify(*selections, root=self.root, PATH=f"{self.root}/build", **environment)
+        self.errors = done.stderr
         self.shown = {name: " ".join(rest) for name, *rest in map(str.split, done.stdout.splitlines())}
         return done.returncode, (self.root / "build/made").read_text().split()
 
@@ -116,6 +134,35 @@ def verify_selects_rows_and_resumes(story):
     expect(checkout.verify("weekly", "model", FAILING="model") == (1, weekly))
     expect(checkout.verify("all") == (0, ["fuzz", "model"]))
     expect(checkout.verify("tls", "sim") == (0, []))
+
+
+@test
+def verify_names_all_that_the_machine_lacks_before_its_first_row(story):
+    checkout = Checkout(story)
+    checkout.mock(id="echo 1000", micromamba=None, df=f"echo; echo disk 0 0 {19 << 20}")
+    (checkout.root / ".git/shallow").write_text(checkout.git("rev-parse", "HEAD") + "\n")
+    expect(checkout.verify() == (1, []) and not (checkout.root / "build/installed").exists())
+    for problem in ("need root", "micromamba", "19 GiB", "git fetch --unshallow"):
+        expect(problem in checkout.errors, problem, checkout.errors)
+    expect(checkout.verify("sim") == (0, ["sim"]), "this row needs none of that:", checkout.errors)
+    expect(checkout.verify("summary") == (1, []) and not checkout.errors, checkout.errors)
+
+    checkout.mock(**READY_MACHINE | {"unshare": "exit 1"})
+    expect(checkout.verify("noisy") == (1, []) and "--privileged" in checkout.errors, checkout.errors)
+    shutil.rmtree(checkout.root / ".git")
+    expect(checkout.verify("fuzz") == (1, []) and "a clone" in checkout.errors, checkout.errors)
+
+
+@test
+def verify_installs_docker_first_and_only_for_the_rows_that_need_it(story):
+    checkout = Checkout(story)
+    installed = checkout.root / "build/installed"
+    checkout.mock(dockerd=None)
+    expect(checkout.verify("noisy") == (0, ["noisy"]) and "containers" not in installed.read_text())
+    expect(checkout.verify("sim", "release-gate") == (1, []) and "start Docker" in checkout.errors, checkout.errors)
+    expect("containers" in installed.read_text())
+    checkout.mock(docker="")
+    expect(checkout.verify("sim", "release-gate") == (0, ["sim", "release-gate"]))
 
 
 @test
