@@ -46,15 +46,18 @@ if [ "${1:-}" != --older ]; then
     /usr/bin/python3 test/upgrade/upgrade_test.py "$@"
     [ $# -eq 0 ] || exit 0
     /usr/bin/python3 test/upgrade/members_test.py
-    /usr/bin/python3 test/upgrade/rollback_test.py
-    use_version_before 2.7.0
-    exec /usr/bin/python3 test/upgrade/copies_test.py
+    exec /usr/bin/python3 test/upgrade/rollback_test.py
 fi
 
-use_version_before 2.6.0
-/usr/bin/python3 test/upgrade/upgrade_test.py
-/usr/bin/python3 test/upgrade/members_test.py
-/usr/bin/python3 test/upgrade/rollback_test.py
+use_version_before 2.7.0
+/usr/bin/python3 test/upgrade/copies_test.py
+
+for version in 2.7.0 2.6.0; do
+    use_version_before $version
+    /usr/bin/python3 test/upgrade/upgrade_test.py
+    /usr/bin/python3 test/upgrade/members_test.py
+    /usr/bin/python3 test/upgrade/rollback_test.py
+done
 
 # 2.4 has marker files in place of the file `startup`, which matters to an upgrade and to a rollback.
 use_version_before 2.5.0
