@@ -1,6 +1,7 @@
 /* Blocking lookups through c-ares, and through NSS for names that it cannot find. */
 #include "os/clock.h"
 #include "resolver/resolver.h"
+#include "resolver/sockets.h"
 
 #include <ares.h>
 #include <netdb.h>
@@ -13,6 +14,11 @@
  * each time. */
 #define TRY_MS 1000
 #define TRIES 3
+
+/* After three fast responses, as for search domains, current releases of c-ares start with 250 ms
+ * instead. More tries with a capped wait give a name server at least 4 s in both cases. */
+#define CAPPED_TRY_MS_MAX 2000
+#define CAPPED_TRIES 6
 
 /* A slow name server delays the query for each search domain in turn. */
 #define HOST_TIMEOUT_MS 60000
@@ -106,14 +112,26 @@ static void init_library(void) {
 static int open_channel(const char *name_servers, ares_channel *ret_channel) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct ares_options options = {.timeout = TRY_MS, .tries = TRIES};
+    int mask = ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES;
+#ifdef ARES_OPT_MAXTIMEOUTMS
+    mask |= ARES_OPT_MAXTIMEOUTMS;
+    options.maxtimeout = CAPPED_TRY_MS_MAX;
+    options.tries = CAPPED_TRIES;
+#endif
     CHECK(pthread_once(&once, init_library) == 0);
-    int status = ares_init_options(ret_channel, &options, ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES);
+    int status = ares_init_options(ret_channel, &options, mask);
     if (status != ARES_SUCCESS || name_servers[0] == '\0')
         return status;
     status = ares_set_servers_ports_csv(*ret_channel, name_servers);
     if (status != ARES_SUCCESS)
         ares_destroy(*ret_channel);
     return status;
+}
+
+static int on_socket(ares_socket_t fd, int type, void *sockets) {
+    if (type == SOCK_DGRAM)
+        resolver__sockets_reuse(sockets, fd);
+    return ARES_SUCCESS;
 }
 
 void resolver_look_up(struct resolver_query *queries, size_t count, const char *name_servers,
@@ -127,12 +145,15 @@ void resolver_look_up(struct resolver_query *queries, size_t count, const char *
         queries[i].result = (struct resolver_result){.failure = failure};
     if (failure)
         return;
+    struct resolver_sockets sockets = {0};
+    ares_set_socket_callback(channel, on_socket, &sockets);
     for (size_t i = 0; i < count; i++)
         ares_getaddrinfo(channel, queries[i].host, NULL, &hints, on_response, &queries[i].result);
     while (is_any_in_flight(queries, count) && clock_ms() < end_at_ms &&
            advance(channel, cancel_fd))
         continue;
     ares_destroy(channel); /* this fails the queries that are left */
+    resolver__sockets_close(&sockets);
 }
 
 /* A failure keeps the reason that `query` already has. */

@@ -74,10 +74,22 @@ def a_name_that_only_nss_knows_is_found(story):
 @test
 def a_slow_name_server_may_be_asked_for_many_search_domains(story):
     dns, node = NameServer(story), story.cluster(1).start()["a"]
-    dns.names["a.test"], dns.delay_s = LOOPBACK, 0.3
+    dns.names["a.test"], dns.delay_s = LOOPBACK, lambda _name: 0.6
     under = resolving_with(story, dns, search=[*(f"s{number}.test" for number in range(15)), "test"])
     done = cli(under, "put", "key", "1", "-addr", f"a:{node.port.number}", "-timeout", "40s")
     expect(done.returncode == 0, done)
+
+
+@test
+def a_response_counts_although_its_query_was_already_repeated(story):
+    """The fast responses for search domains, as in Kubernetes, make c-ares repeat a query sooner."""
+    dns, node = NameServer(story), story.cluster(1).start()["a"]
+    dns.names["a.test"] = LOOPBACK
+    for search, delay_s in (([], 4.5), (["one.test", "two.test", "three.test"], 2.5)):
+        dns.delay_s = lambda name, delay_s=delay_s: delay_s if name == "a.test" else 0
+        under = resolving_with(story, dns, search=search, options="ndots:5")
+        done = cli(under, "put", "key", "1", "-addr", address_of(node), "-timeout", "30s")
+        expect(done.returncode == 0, done)
 
 
 @test

@@ -12,14 +12,15 @@ import enum
 import ipaddress
 import itertools
 import os
+import sched
 import select
 import socket
 import struct
 import threading
-import time
 
 from support.story import Skip, require
 
+POLL_S = 0.2
 HEADER_BYTES = 12
 RECORD_TYPES = {4: 1, 6: 28}  # A and AAAA, by IP version
 RESPONSE_FLAGS = 0x8580  # authoritative, with recursion
@@ -51,7 +52,7 @@ class NameServer:
         self.ip = ip or f"127.{100 + next(_numbers) % 100}.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
         self.names = {}  # a list of IP addresses for each name, or an Outage of that name alone
         self.outage = None
-        self.delay_s = 0  # before each response; other queries wait meanwhile
+        self.delay_s = lambda _name: 0  # before the response; other queries do not wait
         self.queries = []  # the name in each query so far
         self._socket = socket.socket(socket.AF_INET6 if ":" in self.ip else socket.AF_INET, socket.SOCK_DGRAM)
         story.at_end(self._socket.close)
@@ -69,12 +70,13 @@ class NameServer:
         self._thread.join()
 
     def _serve(self):
+        responses = sched.scheduler()
         while not self._is_stopping:
-            if select.select([self._socket], [], [], 0.2)[0]:
+            wait_s = responses.run(blocking=False) or POLL_S
+            if select.select([self._socket], [], [], min(wait_s, POLL_S))[0]:
                 query, sender = self._socket.recvfrom(4096)
                 if response := self._respond(query):
-                    time.sleep(self.delay_s)
-                    self._socket.sendto(response, sender)
+                    responses.enter(self.delay_s(_question_of(query)[0]), 0, self._socket.sendto, (response, sender))
 
     def _respond(self, query):
         name, record_type, end = _question_of(query)
