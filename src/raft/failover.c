@@ -87,7 +87,8 @@ void raft__peer_lost(struct raft *r, raft_id peer) {
     if (r->status.role != RAFT_FOLLOWER || peer != r->status.leader || peer == 0 ||
         r->has_lost_leader)
         return;
-    begin_turns(r, r->leased_until_ms > r->now_ms ? r->leased_until_ms : r->now_ms);
+    bool may_have_lease = r->leased_until_ms > r->now_ms && !PLANTED(vote_after_reset);
+    begin_turns(r, may_have_lease ? r->leased_until_ms : r->now_ms);
     r->has_lost_leader = true;
 }
 

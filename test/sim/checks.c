@@ -93,6 +93,8 @@ void sim_check_step(struct sim *sim, struct sim_node *node) {
     if (sim_node_leads(node) && !sim->options.is_blind)
         sim_check_complete(checks, node);
     if (sim_node_leads(node) && !sim->options.is_blind)
+        sim_check_no_older_lease(checks, node);
+    if (sim_node_leads(node) && !sim->options.is_blind)
         sim_check_caught_up(checks, node);
     if (checks->acked_index != 0)
         sim_check_acked(checks, node);

@@ -81,6 +81,9 @@ struct sim_checks {
 /* check_leader.c: "at most one leader can be elected in a given term" (thesis 3.4). */
 void sim_check_one_leader(struct sim_checks *checks, const struct sim_node *node);
 
+/* check_leader.c: no leader of an older term still holds a lease (thesis 6.4.1). */
+void sim_check_no_older_lease(struct sim_checks *checks, const struct sim_node *leader);
+
 /* check_stall.c: no write waits longer for a member with a read lease than is promised. */
 void sim_check_stall(struct sim_checks *checks, const struct sim_node *leader);
 

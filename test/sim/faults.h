@@ -39,7 +39,7 @@ enum sim_fault_kind {
     /* Plots (plots.h): */
     SIM_USURP,  /* a transfer, of whose success the old leader does not hear */
     SIM_AMBUSH, /* a leader is cut off from one node while the others restart over and over */
-    SIM_EXILE,  /* a leader alone */
+    SIM_EXILE,  /* a leader alone, whose connections may be reset */
     SIM_ECHO,   /* a leader that hears late, and is no longer heard */
     SIM_GLUT,   /* full disks, also of a majority, while another is to be elected */
     SIM_FAULT_KINDS,

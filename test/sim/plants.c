@@ -29,6 +29,7 @@ static const struct plant plants[] = {
     {"silent_in_transfer", "ignores a leadership transfer after a restart"},
     {"no_silence", "votes straight after a restart"},
     {"no_stickiness", "votes though it hears a leader"},
+    {"vote_after_reset", "votes as soon as its connection to the leader is reset"},
     {"commit_old_term", "entries of an older term are committed by counting"},
     {"commit_unmatched", "a follower commits what it only hopes to share"},
     {"commit_of_later_term", "a follower commits what a later leader says, in an older one's log"},

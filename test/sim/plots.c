@@ -79,6 +79,17 @@ static void ambush(struct sim *sim, const struct sim_fault *fault) {
                 sim_plan(sim, us, restart, sim, NULL, i);
 }
 
+/* The leader is partitioned. In half of the cases a firewall also resets its connections, so its
+ * followers see the same as after a crash, while it still runs and holds its lease. */
+static void exile(struct sim *sim, const struct sim_fault *fault) {
+    deafen(sim);
+    silence(sim);
+    bool has_resets = fault->pick >> 8 & 1;
+    for (size_t i = 0; i < sim->weather.node_count && has_resets; i++)
+        if (i != sim->plot.leader)
+            sim_links_break(sim, sim->plot.leader, i);
+}
+
 /* What the leader hears is late; then nobody hears it, and it still hears of better times. */
 static void echo(struct sim *sim, const struct sim_fault *fault) {
     uint64_t timeout_us = 1000 * sim->weather.election_ms;
@@ -136,8 +147,7 @@ void sim_plot_begin(struct sim *sim, const struct sim_fault *fault) {
     } else if (fault->kind == SIM_GLUT) {
         glut(sim, fault);
     } else {
-        deafen(sim);
-        silence(sim);
+        exile(sim, fault);
     }
 }
 
