@@ -253,14 +253,14 @@ def unreceived_responses_to_writes_take_bounded_memory(story):
     server, client = given_mib(story, 20, MEMORY_MB=256)
     ops = [{"request_range": bulk.PREFIX}, {"request_put": {"key": b"x"}}]
     channel, stalled = slow_channel(story, server), []
-    for _ in range(10):
+    for _ in range(20):
         stalled.append(begin_txn(channel, *ops))
         stalled[-1].initial_metadata()
     expect(is_sanitized(server) or anonymous_mib(server) < 256, anonymous_mib(server))
     expect(end_of(begin_txn(client.channel, *ops))[0] == CODE.OK)
     codes = [end_of(call)[0] for call in stalled]
     expect(0 < codes.count(CODE.OK) <= 7 and CODE.ABORTED in codes and CODE.RESOURCE_EXHAUSTED not in codes, codes)
-    expect(read(client, key=b"x", range_end=b"").kvs[0].version == 11)
+    expect(read(client, key=b"x", range_end=b"").kvs[0].version == 21)
 
 
 @test
