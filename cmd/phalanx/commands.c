@@ -132,7 +132,9 @@ const struct cli_command cli_commands[] = {
      "and 1.5 MiB by default. Exits with 6, and changes nothing, if another client changes the\n"
      "keys meanwhile.\n"
      "-wait prints the verdict of each host that runs `mirror -report`. It exits with 0 if all\n"
-     "have loaded the files, with 1 if one fails or vanishes, and with 75 if the time runs out.",
+     "have loaded the files, with 1 if one fails or vanishes, and with 75 if the time runs out.\n"
+     "Only -hosts notices a host that is down. It counts each host once, so push each mirrored\n"
+     "folder by itself. `phalanx help mirror` says what \"loaded\" means.",
      2, 2,
      FLAGS(ASKING, FLAG(DELETE), OWN(DRY_RUN, "list what would change, and change nothing"),
            FLAG(SPLIT), OWN(WAIT, "wait up to TIME until all hosts have loaded the files"),
@@ -145,7 +147,11 @@ const struct cli_command cli_commands[] = {
      "-check runs with the new files in place. -exec follows, and is repeated until it succeeds.\n"
      "Both get PHALANX_MIRROR_REVISION. Without -exec-timeout, only -check has a limit: a minute.\n"
      "Rejected files are not checked again until they change, or you ask as the message says.\n"
-     "-report needs read and write permission for the key .phalanx-mirrors/PREFIX/HOST.",
+     "-report needs read and write permission for the key .phalanx-mirrors/PREFIX/HOST.\n"
+     "The state \"loaded\" means only that the files are in place and both commands exited with "
+     "0.\n"
+     "A reload signal succeeds even if the service then refuses the files, so your commands must\n"
+     "confirm the reload; docs/coordination.md has a script for nginx and HAProxy.",
      2, 2,
      FLAGS(ENDPOINT, FLAG(USER), FLAG(TIMEOUT),
            OWN(EXEC, "run a shell command once changed files are all in place"),
@@ -155,9 +161,10 @@ const struct cli_command cli_commands[] = {
      cli_run_mirror},
     {"mirrors", "[PREFIX]", NULL, "list the hosts that mirror a prefix, and their state",
      "Shows each host that runs `mirror -report` for PREFIX or a folder below it: the revision\n"
-     "of its files, and the last output of a failed check or reload. It needs read permission\n"
-     "for the prefix .phalanx-mirrors/PREFIX.",
-     0, 1, FLAGS(ASKING), cli_run_mirrors},
+     "of its files, the age of its verdict, and the last output of a failed check or reload. It\n"
+     "needs read permission for the prefix .phalanx-mirrors/PREFIX.\n"
+     "For monitoring, add -hosts: it then exits with 1 if a host has failed or is missing.",
+     0, 1, FLAGS(ASKING, OWN(HOSTS, "require N hosts, or these: web-1,web-2")), cli_run_mirrors},
     {"register", "KEY VALUE -- CMD...", NULL, "keep a key while a service runs",
      "Runs CMD, and exits with its status. The key exists while CMD runs and the check passes.\n"
      "The check runs every second, and fails if it takes longer than -ttl. If the lease is lost,\n"

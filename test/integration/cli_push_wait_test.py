@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
 """`mirror -report`, `push -wait` and `mirrors`: a push succeeds only if every host has loaded it."""
 import json
+import os
+import re
 import signal
+import subprocess
+import time
 
 from support import expect, main, test
 from support.background import Background
 from support.keyed import OLD, Nodes, ask
 from support.mirrors import FILLER, Site, files_in, wait_for_files, write
-from support.shell import ERROR, OK, USAGE
+from support.shell import ERROR, OK, UNAVAILABLE, USAGE
 from support.story import wait_until
 
 GAVE_UP = 75
@@ -91,6 +95,132 @@ def missing_slow_and_vanished_hosts_fail_a_push(story):
     push = fleet.start_push().wait_for("fast: loaded")
     slow.kill()
     expect(push.wait(60) == ERROR and "slow: vanished" in push.output(), push.output())
+
+
+@test
+def hosts_are_required_by_name(story):
+    fleet = Fleet(story)
+    expect("are missing: web-1;" in fleet.push(GAVE_UP, "-wait", 0, "-hosts", "web-1"))
+    fleet.host("web-1")
+    fleet.host("web-20", "-check", "! grep typo web-20/a")
+    fleet.host("web-3", prefix="c2/")
+    expect("2 of 2 hosts" in fleet.push(OK, "-hosts", "web-1"))
+    expect("are missing: web-2, web-3;" in fleet.push(GAVE_UP, "-wait", 0, "-hosts", "web-2,web-1,web-3"))
+    _, out, _ = fleet("push", str(fleet.folder), "c", "-wait", "0", "-hosts", "web-2", "-o", "json")
+    expect(json.loads(out.splitlines()[-1]).items() >= {"host": "web-2", "state": "missing"}.items(), out)
+    push = fleet.start_push("-hosts", "web-1,web-2").wait_for("web-20: loaded")
+    fleet.host("web-2")
+    expect(push.wait(60) == OK and "missing" not in push.output(), push.output())
+    fleet.edit({"a": "typo"})
+    said = fleet.push(ERROR, "-hosts", "web-1,web-4")
+    expect("web-20: rejected" in said and "web-4: missing" in said and "2 of 4 hosts have not" in said, said)
+    for hosts in [""], ["-1"], ["0"], ["a,"], ["a,,b"], ["a,b,a"], ["a b"], ["c/a"], ["a", "-hosts", "b"]:
+        fleet.fails(USAGE, "push", str(fleet.folder), "c", "-wait", "0", "-hosts", *hosts, says=["-hosts"])
+        fleet.fails(USAGE, "mirrors", "-hosts", *hosts, says=["-hosts"])
+
+
+@test
+def a_host_with_two_mirrors_counts_once(story):
+    fleet = Fleet(story)
+    for host, part in "1x", "1y", "2x", "2y":
+        Background(story, fleet.address, "mirror", f"c/{part}/", host + part, "-report", "-hostname", f"web-{host}",
+                   "-check", f"! grep -s {host} {host}{part}/a")
+    wait_until(lambda: fleet.ok("mirrors").count(b"loaded") == 4, 60, "four reports")
+    said = fleet.push(OK, "-hosts", 2)
+    expect("2 of 2 hosts" in said and "push each mirrored folder by itself" in said, said)
+    expect("only 2 of the 4" in fleet.push(GAVE_UP, "-wait", 0, "-hosts", 4))
+    expect(b"each mirrored folder by itself" in fleet("mirrors", "c", "-hosts", "2")[2])
+    fleet.edit({"x/a": "0", "y/a": "2"})
+    expect("1 of 2 hosts have not" in fleet.push(ERROR))
+    for command in ("push", str(fleet.folder / "x"), "c/x", "-wait", "1m"), ("mirrors", "c/x"):
+        status, _, err = fleet(*command, "-hosts", "2")
+        expect((status, err) == (OK, b""), err)
+
+
+@test
+def a_host_that_shuts_down_keeps_its_verdict(story):
+    fleet = Fleet(story)
+    fleet.host("slow", "-exec", HOLD)
+    for text, verdict, status in ("1", "loaded", OK), ("typo", "rejected", ERROR):
+        fast = fleet.host("fast", "-check", "! grep typo fast/a")
+        fleet.hold.touch()
+        fleet.edit({"a": text})
+        push = fleet.start_push("-hosts", 2).wait_for(f"fast: {verdict}")
+        fast.terminate()
+        fast.wait(60)
+        fleet.wait_for("fast", None)
+        fleet.hold.unlink()
+        expect(push.wait(60) == status and "vanished" not in push.output(), push.output())
+
+
+@test
+def a_stored_verdict_shows_its_age_and_how_to_get_a_new_check(story):
+    fleet = Fleet(story)
+    name, check = "web's", ("-check", "! [ -e hold ]")
+    mirror = fleet.host(name, *check)
+    expect("no new check" in fleet.push(OK))
+    fleet.hold.touch()
+    for text in "12":
+        fleet.edit({"a": text})
+        expect("no new check" not in fleet.push(ERROR))
+    fleet.hold.unlink()
+    expect("stored rejection" in fleet.push(ERROR))
+    expect(json.loads(fleet.push(ERROR, "-o", "json").splitlines()[1])["stored"])
+    os.utime(fleet.reports()[name]["rejection_file"], 2 * (time.time() - 3 * 3600,))
+    mirror.terminate()
+    mirror.wait(60)
+    fleet.wait_for(name, None)
+    push = fleet.start_push().wait_for("waiting for hosts")
+    fleet.host(name, *check, state="rejected")  # the report is newer than the push, but the verdict is not
+    expect(push.wait(60) == ERROR and "stored rejection from 3 h ago" in push.output(), push.output())
+    expect(re.search(rb" 3 h +rejected", fleet.ok("mirrors")))
+    subprocess.run(["sh", "-c", re.search("on that host: (.*)", push.output())[1]], check=True)
+    fleet.wait_for(name, "loaded")
+    fleet.edit({"a": "3"})
+    expect("no new check" not in fleet.push(OK))
+    fleet.host("failing", "-exec", "false", state="reload_failed")
+    said = fleet.push(ERROR)
+    expect("stored failure" in said and "retries by itself" in said, said)
+
+
+@test
+def a_rejection_in_the_format_of_2_7_has_no_age_but_advice(story):
+    fleet = Fleet(story)
+    fleet.hold.touch()
+    fleet.host("web", "-check", "! [ -e hold ]", state="rejected")
+    report = fleet.reports()["web"]
+    fields = "state", "revision", "target_revision", "keys", "cluster_id", "output"
+    fleet.ok("put", ".phalanx-mirrors/c/old", json.dumps({name: report[name] for name in fields}), "-ttl", "1h")
+    expect(re.search(rb"old .* - +rejected", fleet.ok("mirrors")))
+    advice = re.search("stored rejection: .*\n.*folder on that host: (.*)", fleet.push(ERROR))[1]
+    fleet.hold.unlink()
+    subprocess.run(["sh", "-c", advice], cwd=story.directory / "web", check=True)
+    fleet.wait_for("web", "loaded")
+
+
+@test
+def mirrors_with_hosts_tells_monitoring_of_failed_and_missing_hosts(story):
+    fleet = Fleet(story)
+
+    def expect_alert(hosts, text):
+        status, out, err = fleet("mirrors", "c/", "-hosts", hosts, "-o", "json")
+        expect(status == ERROR and text in err.decode(), status, err)
+        return json.loads(out)
+
+    expect_alert("1", "only 0 of the 1")
+    fleet.hold.touch()
+    fleet.host("busy", "-exec", HOLD, state="pending")
+    fleet.host("web", "-check", "! grep typo web/a")
+    fleet.ok("mirrors", "c/", "-hosts", "web,busy")
+    expect(expect_alert("web,dead", "are missing: dead;")["missing"] == ["dead"])
+    fleet.ok("put", ".phalanx-mirrors/c/odd", "{}")
+    expect_alert("web", "1 of 3 hosts have failed")
+    fleet.ok("put", "c/a", "typo")
+    fleet.wait_for("web", "rejected")
+    expect_alert("2", "2 of 3 hosts have failed")
+    fleet.ok("mirrors", "c/")
+    fleet.server.kill()
+    expect(fleet("mirrors", "-hosts", "2", "-timeout", "200ms")[0] == UNAVAILABLE)
 
 
 @test
