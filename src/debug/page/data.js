@@ -14,6 +14,9 @@ import { createVersions } from './versions.js';
 // Every load scans the prefix, so only a store with few versions is followed automatically.
 const FOLLOWED_VERSIONS_MAX = 10000;
 
+// Reports are cheap to read, so a larger store still follows them, at this interval.
+const MIRRORS_PAUSE_MS = 5000;
+
 // The overview must not ask for a password. `phalanx dashboard` logs in by itself, and its path is a token.
 let isLoggedIn = /^\/[0-9a-f]{32}\//.test(location.pathname);
 
@@ -47,6 +50,13 @@ function showReadable(readable) {
   return isRestricted && readable.length > 0 ? linkOf(readable.find((span) => span.is_prefix) ?? readable[0]) : null;
 }
 
+// The tab reads this node's own copy, in which no lease expires without a leader.
+function showStaleness({ node, verdicts: { serves_reads: reads } }) {
+  byId('data-stale').hidden = reads.ok;
+  setText(byId('data-stale'), reads.ok ? '' : `This data is stale: ${reads.reason}. Keys, mirrors and locks are shown as ` +
+    `node ${node.id} last knew them.`);
+}
+
 function showTab(isData) {
   document.body.classList.toggle('is-data', isData);
   byId('data').hidden = !isData;
@@ -65,7 +75,7 @@ function showNote({ ids }, text, hasBody) {
 // Calls leftTab() when the overview is shown again.
 export function createData(leftTab) {
   const [folders, locks, leases, versions] = [createFolders(), createLocks(), createLeases(), createVersions()];
-  const mirrors = createMirrors();
+  const mirrors = createMirrors(() => ({ nowMs: status.as_of_ms, isStale: hasFailed || !status.verdicts.serves_reads.ok }));
   const updateAlert = createMirrorsAlert(fetchBody);
   const keys = createKeys((after) => {
     place = { ...place, after };
@@ -75,6 +85,8 @@ export function createData(leftTab) {
   let status = null;
   let shown = null; // the state of the store when it was loaded; null: nothing is
   let isIdle = false; // and the last load succeeded. A failed one may have asked for a password
+  let hasFailed = false; // the last load
+  let loadedAtMs = 0;
   let newest = 0; // of the loads; an older one stops
 
   const stateOf = ({ store }) => `${store.revision} ${store.compact_revision} ${store.leases}`;
@@ -90,7 +102,8 @@ export function createData(leftTab) {
     const number = newest;
     shown = stateOf(status);
     isIdle = false;
-    let hasFailed = false;
+    hasFailed = false;
+    loadedAtMs = performance.now();
     const { readable } = await fetchBody('debug/data?view=readable').catch(() => ({})); // the first panel reports a failure
     if (number !== newest) return;
     if (readable && status.protections.authentication) isLoggedIn = true;
@@ -105,8 +118,8 @@ export function createData(leftTab) {
       if (number !== newest) return;
       if (result.error) {
         showNote(panel, `Failed to load: ${result.error.message}.`, false);
-        if (panel === panels[0]) return; // the others would fail alike
         hasFailed = true;
+        if (panel === panels[0]) return; // the others would fail alike
         continue;
       }
       showNote(panel, panel.show(result.body, place), true);
@@ -124,7 +137,11 @@ export function createData(leftTab) {
     byId('location').hidden = !status.key_browser;
     if (!status.key_browser) return;
     if (shown === null) showNote(panelsHere()[0], 'Loading\u2026', false);
-    if (shown === null || (isIdle && shown !== stateOf(status) && status.store.versions <= FOLLOWED_VERSIONS_MAX)) load();
+    showStaleness(status);
+    mirrors.redraw();
+    const hasChanged = isIdle && shown !== stateOf(status);
+    if (shown === null || (hasChanged && status.store.versions <= FOLLOWED_VERSIONS_MAX)) load();
+    else if (hasChanged && !byId('mirrors').hidden && performance.now() - loadedAtMs >= MIRRORS_PAUSE_MS) load([mirrors]);
   }
 
   function follow() {

@@ -1,11 +1,14 @@
 // The hosts that mirror a folder, as `phalanx mirrors` lists them. cmd/phalanx/mirror/report.h defines their reports.
 
-import { byId, setText } from './dom.js';
-import { UNKNOWN, count, plural, revisionText } from './format.js';
+import { byId, setAttributes, setText } from './dom.js';
+import { UNKNOWN, count, duration, plural, revisionText } from './format.js';
 import { folderEnds, folderLink, hexOfName, keyLink, nameOfHex, percentEncoded, visible } from './names.js';
 import { createTable } from './table.js';
 
 const REPORTS = hexOfName('.phalanx-mirrors/');
+
+// More rows would push the keys off the screen, so the note below the table sums up the rest.
+const FOLDED_ROWS_MAX = 3;
 
 // The table lists failures first.
 const BAD = { rank: 0, tone: 'bad', mark: '\u2715' };
@@ -33,12 +36,13 @@ function parseOrNull(text) {
 
 function reportOf({ value, has_lease: hasLease }) {
   if (!hasLease) return unknown('the report has no lease, so no mirror keeps it; delete its key');
-  const { state: name, revision, target_revision: target, output } = parseOrNull(value) ?? {};
+  const { state: name, revision, target_revision: target, verdict_at_ms: atMs, output } = parseOrNull(value) ?? {};
   const state = STATES.get(name);
   if (!state || ![revision, target].every(Number.isInteger) || typeof output !== 'string') {
     return unknown('the key holds no report that this version understands');
   }
-  return { state: { ...state, text: state.text.replace('#', revisionText(target)) }, revision, output };
+  const text = state.text.replace('#', revisionText(target));
+  return { state: { ...state, text }, revision, output, atMs: Number.isInteger(atMs) ? atMs : null };
 }
 
 function rowOf(item) {
@@ -52,6 +56,7 @@ const COLUMNS = [
   { name: 'prefix', head: 'prefix', cell: ({ prefix }) => ({ text: nameOfHex(prefix), href: folderLink(prefix) }) },
   { name: 'revision', head: 'in place', isNumber: true, isKept: true, cell: ({ revision }) => (revision ? revisionText(revision) : UNKNOWN) },
   { name: 'state', head: 'state', cell: ({ state }) => state },
+  { name: 'age', head: 'age', title: 'of the verdict', isNumber: true, cell: ({ ageMs }) => duration(ageMs) },
   { name: 'output', head: 'last output', cell: ({ output }) => visible(output, '\n\t') || UNKNOWN },
 ];
 
@@ -60,19 +65,76 @@ const scopeOf = ({ hex }) => (hex.startsWith(REPORTS) ? hex : REPORTS + hex);
 
 const urlOf = (scope) => `debug/data?view=values&prefix=${percentEncoded(scope)}`;
 const hasFailed = ({ state }) => state.rank === BAD.rank;
+const hasLoaded = ({ state }) => state.rank === GOOD.rank;
 
-export function createMirrors() {
+// A stale report loses the mark that says that all is well.
+function asShown(row, { nowMs, isStale }) {
+  const state = isStale ? { ...row.state, text: `stale: ${row.state.text}` } : row.state;
+  return {
+    ...row,
+    state: isStale && hasLoaded(row) ? { ...state, tone: null, mark: OPEN.mark } : state,
+    ageMs: row.atMs ? Math.max(0, nowMs - row.atMs) : null,
+  };
+}
+
+function rangeText(numbers, format) {
+  const [least, most] = [Math.min(...numbers), Math.max(...numbers)].map(format);
+  return least === most ? least : `${least} to ${most}`;
+}
+
+function loadedText(hosts) {
+  const ages = hosts.map(({ ageMs }) => ageMs);
+  const when = ages.includes(null) ? '' : ` (${rangeText(ages, duration)} ago)`;
+  return `${count(hosts.length)} loaded revision ${rangeText(hosts.map(({ revision }) => revision), revisionText)}${when}`;
+}
+
+// As in the CLI, a host with several mirrors counts once, by its worst state. The rows are sorted by rank.
+function summaryOf(rows) {
+  const hosts = [...new Map([...rows].reverse().map((row) => [row.host, row])).values()];
+  const [failed, loaded] = [hosts.filter(hasFailed), hosts.filter(hasLoaded)];
+  const openCount = hosts.length - failed.length - loaded.length;
+  const parts = [plural(hosts.length, 'host'), `${count(failed.length)} failed`];
+  if (openCount > 0) parts.push(`${count(openCount)} without a verdict`);
+  if (loaded.length > 0) parts.push(loadedText(loaded));
+  return `${parts.join(', ')}.`;
+}
+
+// present() returns { nowMs, isStale }. Call redraw() when that changes.
+export function createMirrors(present) {
   const update = createTable(byId('mirrors-table'), COLUMNS, ({ hex }) => hex);
+  const toggle = byId('mirrors-toggle');
+  let reports = [];
+  let hasMore = false;
+  let isExpanded = false;
+
+  // Returns the note.
+  function draw() {
+    const now = present();
+    const rows = reports.map((row) => asShown(row, now));
+    const isShort = rows.length <= FOLDED_ROWS_MAX;
+    update(isShort || isExpanded ? rows : rows.filter((row) => !hasLoaded(row)).slice(0, FOLDED_ROWS_MAX));
+    toggle.hidden = isShort;
+    setText(toggle, isExpanded ? 'Show fewer' : `Show all ${count(rows.length)} mirrors`);
+    setAttributes(toggle, { 'aria-expanded': String(isExpanded) });
+    if (rows.length === 0) return null;
+    return `${now.isStale ? 'Stale: ' : ''}${summaryOf(rows)}${hasMore ? ' There are more: run phalanx mirrors.' : ''}`;
+  }
+
+  toggle.addEventListener('click', () => {
+    isExpanded = !isExpanded;
+    draw();
+  });
   return {
     ids: ['mirrors'],
     isAllowed: (place, readable) => readable.some((span) => span.is_prefix && scopeOf(place).startsWith(span.key_hex)),
     url: (place) => urlOf(scopeOf(place)),
     show({ items, more }) {
-      const rows = items.map(rowOf).sort((a, b) => a.state.rank - b.state.rank);
-      const failed = rows.filter(hasFailed).length;
-      update(rows);
-      if (rows.length === 0) return null;
-      return `${plural(rows.length, 'host')}, ${count(failed)} failed.${more ? ' There are more: run phalanx mirrors.' : ''}`;
+      reports = items.map(rowOf).sort((a, b) => a.state.rank - b.state.rank);
+      hasMore = more;
+      return draw();
+    },
+    redraw() {
+      if (!byId('mirrors').matches('[hidden], .is-empty')) setText(byId('mirrors-note'), draw());
     },
   };
 }
