@@ -1,6 +1,7 @@
-"""The units of docs/coordination.md, as printed, beside Debian's nginx with 20 TLS sites.
+"""The units and the pipeline of docs/coordination.md, as printed, with Debian's nginx and HAProxy and the least rights.
 
-A boot stops the services, and then starts multi-user.target, so systemd orders them in one transaction."""
+Each case judges by what the hosts serve. node-1 is the canary, and also runs Phalanx and the pipeline. A boot stops the
+services, and then starts multi-user.target, so systemd orders them in one transaction."""
 
 import shutil
 
@@ -10,56 +11,276 @@ from support.pages import blocks
 from support.story import CLI, ROOT, SERVER, require, wait_until
 from systemd_host import start_hosts
 
-SITE = """server {{ listen 127.0.0.1:443 ssl; server_name site{number}; ssl_certificate /srv/site.pem;
-  ssl_certificate_key /srv/site.key; {directive}; }}
+GUIDE = blocks(ROOT / "docs/coordination.md")
+AS_ROOT = "export PHALANX_ADDR=10.0.0.1:9000 PHALANX_CLUSTER_KEY_FILE=/srv/cluster.key\n"
+START_CLUSTER = """(umask 077 && phalanx keygen >cluster.key)
+systemd-run -u phalanx -E NODE_ID=a -E DATA_DIR=/srv/data -E GRPC_ADDR=10.0.0.1:9000 \
+  -E CLUSTER_KEY_FILE=/srv/cluster.key phalanx-server
+git init -q repo; git -C repo config user.name ci; git -C repo config user.email ci@example.com
 """
-SETUP = """install phalanx phalanx-server /usr/bin
-systemd-run -u phalanx -E NODE_ID=a -E DATA_DIR=/srv/data -E GRPC_ADDR=127.0.0.1:9000 phalanx-server
-openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=site -keyout site.key -out site.pem
-phalanx context save web -addr 127.0.0.1:9000
-rm -f /etc/nginx/sites-enabled/*
-systemctl enable --now nginx
-"""
-SHUT_DOWN = "systemctl stop multi-user.target mirror mirror-boot nginx; systemctl reset-failed"
-PUSH = "phalanx push config config/ -delete -timeout 60s"
+TAKEN_PORT = 81
+TAKE_PORT = f"""systemd-run -u squatter socat TCP-LISTEN:{TAKEN_PORT},fork /dev/null
+until ss -Htln sport = {TAKEN_PORT} | grep -q .; do sleep 0.1; done"""
+
+# Each site is its own backend, on port 8000.
+SITES = {
+    "nginx": ("site.conf", """limit_req_zone {key} zone={zone}:1m rate=1000r/s;
+server {{ listen 80; listen {port}; location / {{ proxy_pass http://{backend}; }} }}
+server {{ listen 8000; return 200 {color}; }}
+"""),
+    "haproxy": ("haproxy.cfg", """defaults
+  mode http
+  timeout connect 1s
+  timeout client 5s
+  timeout server 5s
+listen site
+  bind :80,:{port}
+  server one {backend}
+frontend application
+  bind :8000
+  http-request return status 200 content-type text/plain string {color}
+"""),
+}
+
+
+class Fleet:
+    """Three hosts that serve "blue", and spare hosts on which nothing is installed."""
+
+    def __init__(self, story, service="nginx", spare_count=0):
+        for program in service, "socat":
+            require(program)
+        self.service, self.shared = service, story.directory / "shared"
+        self.shared.mkdir()
+        for program in CLI, SERVER:
+            shutil.copy(program, self.shared)
+        hosts = start_hosts(story, 3 + spare_count, self.shared)
+        self.hosts, self.spares, self.first = hosts[:3], hosts[3:], hosts[0]
+        for host in hosts:
+            host.run("ln -sf /srv/phalanx /srv/phalanx-server /usr/bin")
+        self.first.run(START_CLUSTER)
+        users = "".join(text for _, _, text in GUIDE if "phalanx user add" in text)
+        self.first.run(AS_ROOT + users + self.printed("Roll out to nginx or HAProxy"))
+        self.pipeline = self.adapted(next(text for _, name, text in GUIDE if name == "deploy.sh"))
+        for host in self.hosts:
+            self.install(host)
+        self.commit("blue")
+        self.deploy("blue")
+
+    def adapted(self, text):
+        if self.service == "haproxy":
+            text = text.replace("/etc/nginx/conf.d", "/etc/haproxy").replace("nginx", "haproxy")
+        return text.replace("web-", "node-")
+
+    def printed(self, heading):
+        return self.adapted(manual.blocks(heading, "coordination")[0])
+
+    def install(self, host):
+        host.run("rm -f /etc/nginx/sites-enabled/*; mkdir -p /run/haproxy; [ -e /dev/log ] || touch /dev/log\n"
+                 f"systemctl enable --now {self.service}")
+        stage = "canary" if host is self.first else "main"
+        for language, path, text in GUIDE:
+            if path.startswith("/"):
+                content = self.adapted(text).replace("STAGE=main", f"STAGE={stage}") if language == "ini" else text
+                host.run(f"install -D -m 644 /dev/stdin {self.adapted(path)}", content)
+        host.run("cd certs\n" + self.printed("systemd units"))
+
+    def commit(self, color, **changes):
+        name, site = SITES[self.service]
+        values = {"port": 82, "backend": "127.0.0.1:8000", "key": "$binary_remote_addr", "zone": "one"} | changes
+        self.first.run(f"cd repo; mkdir -p {self.service}; cat >{self.service}/{name}; git add .; git commit -qm {color}",
+                       site.format(color=color, **values))
+
+    def start_pipeline(self):
+        (self.shared / "deploy.sh").write_text(self.pipeline)
+        self.first.run("rm -f status; : >deploy.log; cd repo; set +e\n"
+                       "(bash ../deploy.sh & echo $! >../pid; wait $!; echo $? >../status) >../deploy.log 2>&1 &")
+
+    def output(self):
+        return (self.shared / "deploy.log").read_text()
+
+    def expect_end(self, color, *errors):
+        """The pipeline fails with these errors, or else succeeds. By then, every host serves this color."""
+        path = self.shared / "status"
+        status = wait_until(lambda: path.exists() and path.read_text(), 240, "the end of the pipeline")
+        said = self.output()
+        expect((int(status) != 0) == bool(errors) and all(error in said for error in errors), status, errors, said)
+        served = [self.served(host) for host in self.hosts]
+        expect(set(served) == {color}, served, said)
+
+    def deploy(self, color, *errors):
+        self.start_pipeline()
+        self.expect_end(color, *errors)
+
+    def served(self, host):
+        return host.run("curl -s -m 10 127.0.0.1 || true")
+
+    def wait_for_color(self, host, color):
+        wait_until(lambda: self.served(host) == color, 60, f"that {host.name} serves {color}")
+
+    def monitor(self):
+        return self.first.run(f"set +e; exec 2>&1; PHALANX_CONTEXT=ci {self.printed('Monitor the hosts')}echo exit $?")
+
+    def wait_for_alert(self, text):
+        wait_until(lambda: text in (said := self.monitor()) and said.endswith("exit 1\n"), 60, f"the alert {text!r}")
+
+    def shut_down(self, host):
+        host.run(f"systemctl stop multi-user.target mirror {self.service}; systemctl reset-failed")
+
+    def boot(self, host):
+        host.run("systemctl start multi-user.target")
+
+    def reboot_all(self, color):
+        for host in self.hosts:
+            self.shut_down(host)
+            self.boot(host)
+            expect(self.served(host) == color, host.name, "after its boot")
+        wait_until(lambda: self.monitor().count("loaded") == len(self.hosts), 60, "that all mirrors have loaded")
+        expect(self.monitor().endswith("exit 0\n") and {self.served(host) for host in self.hosts} == {color})
+
+    def hold_reloads(self, host):
+        """Until the returned file is deleted."""
+        host.run(f"cat >/etc/systemd/system/{self.service}.service.d/hold.conf; touch hold; systemctl daemon-reload",
+                 "[Service]\nExecReload=sh -c 'touch /srv/held; while [ -e /srv/hold ]; do sleep 0.1; done'\n")
+        return self.shared / "hold"
+
+    def wait_until_held(self):
+        wait_until((self.shared / "held").exists, 60, "the reload")
+
+
+def faulty_commits_are_undone(fleet, unresolved):
+    canary, _, last = fleet.hosts
+    for host in last, canary:  # at first, the other two hosts load the commit
+        host.run(TAKE_PORT)
+        fleet.commit(f"red-{host.name}", port=TAKEN_PORT)
+        fleet.deploy("blue", f"{host.name}: rejected", "Address already in use")
+        fleet.reboot_all("blue")
+
+    fleet.commit("red", backend="127.0.0.1:8001")
+    fleet.deploy("blue", "node-1: failed to reload", "returned error: 50")
+    expect("/main/" not in fleet.output(), "the commit got past the canary")
+    fleet.reboot_all("blue")
+
+    fleet.commit("green", backend="shop:8000")
+    for host in fleet.hosts:
+        fleet.deploy("blue", f"{host.name}: rejected", unresolved)
+        host.run("echo 127.0.0.1 shop >>/etc/hosts")
+    fleet.deploy("green")
+    fleet.reboot_all("green")
 
 
 @test
-def nginx_starts_at_every_boot_while_a_push_is_rejected(story):
-    require("nginx")
-    shared = story.directory / "shared"
-    (shared / "config").mkdir(parents=True)
-    for program in CLI, SERVER:
-        shutil.copy(program, shared)
-    (host,) = start_hosts(story, 1, shared)
+def nginx_survives_a_taken_port_a_wrong_backend_and_an_unknown_name(story):
+    faulty_commits_are_undone(Fleet(story), "host not found")
 
-    def edit(directive):
-        for number in range(20):
-            (shared / f"config/{number}.conf").write_text(SITE.format(number=number, directive=directive))
 
-    def boot(color):
-        host.run("systemctl start multi-user.target; systemctl is-active nginx; systemctl is-active mirror")
-        expect(host.run("curl -sk https://127.0.0.1") == color)
+@test
+def haproxy_survives_a_taken_port_a_wrong_backend_and_an_unknown_name(story):
+    faulty_commits_are_undone(Fleet(story, "haproxy"), "could not resolve")
 
-    host.run(SETUP)
-    for language, name, text in blocks(ROOT / "docs/coordination.md"):
-        if language == "ini":
-            host.run(f"cat >/etc/systemd/system/{name}", text)
-    host.run(manual.blocks("systemd units", "coordination")[0])
-    edit("return 200 blue")
-    host.run(PUSH + " -wait 1m")
-    for number in range(story.rounds(10)):
-        host.run(SHUT_DOWN)
-        edit(f"retrun 200 {number // 2}")  # every second boot meets a push that it has not checked yet
-        host.run(PUSH)
-        boot("blue")
-        said = host.run(f"! {PUSH} -wait 1m")
-        expect("node-1: rejected" in said and 'unknown directive "retrun"' in said, said)
-    edit("return 200 green")
-    host.run(PUSH + " -wait 1m")
-    wait_until(lambda: host.run("curl -sk https://127.0.0.1") == "green", 30, "the reload")
-    host.run(SHUT_DOWN + "; systemctl stop phalanx")
-    boot("green")
+
+@test
+def a_changed_zone_is_rejected_and_a_new_host_gets_the_last_good_files(story):
+    fleet = Fleet(story, spare_count=1)
+    fleet.commit("red", key="$server_name")
+    fleet.deploy("blue", "node-1: rejected", "previously it used")
+    fleet.first.run("echo 127.0.0.1 shop >>/etc/hosts")
+    fleet.commit("red", backend="shop:8000")
+    fleet.deploy("blue", "node-2: rejected")
+    (new,) = fleet.spares
+    fleet.install(new)
+    fleet.wait_for_color(new, "blue")
+    fleet.hosts.append(new)
+    fleet.commit("green", key="$server_name", zone="two")
+    fleet.deploy("green")
+    fleet.reboot_all("green")
+
+
+@test
+def a_dead_mirror_is_named_although_its_host_mirrors_another_folder(story):
+    fleet = Fleet(story)
+    last = fleet.hosts[2]
+    last.run("systemctl stop mirror")
+    fleet.wait_for_alert("are missing: node-3;")
+    for host in fleet.hosts[1:]:
+        host.run("systemd-run -p User=root phalanx mirror nginx/pages/ /var/www/pages -report -context web")
+    fleet.commit("green")
+    fleet.deploy("blue", "node-3: missing")
+    expect("check each mirrored folder by itself" in fleet.monitor())
+    last.run("systemctl start mirror")
+    fleet.deploy("green")
+    expect(fleet.output().endswith("2 of 2 hosts loaded the files\n"))
+
+
+@test
+def a_host_may_shut_down_after_it_has_loaded(story):
+    fleet = Fleet(story)
+    early = fleet.hosts.pop(1)
+    hold = fleet.hold_reloads(fleet.hosts[1])
+    fleet.commit("green")
+    fleet.start_pipeline()
+    wait_until(lambda: "node-2: loaded" in fleet.output(), 60, "the verdict")
+    fleet.shut_down(early)
+    fleet.wait_for_alert("are missing: node-2;")
+    hold.unlink()
+    fleet.expect_end("green")
+    fleet.first.run("systemctl stop phalanx")
+    fleet.boot(early)
+    expect(fleet.served(early) == "green", "after a boot without a cluster")
+
+
+@test
+def a_cancelled_job_is_undone_and_a_stopped_service_fails_a_rerun(story):
+    fleet = Fleet(story)
+    last = fleet.hosts.pop()
+    last.run("systemctl stop nginx")
+    fleet.deploy("blue", "nginx is stopped")
+    last.run("[ $(systemctl is-active nginx) = inactive ]; systemctl start nginx")
+    fleet.hosts.append(last)
+    fleet.deploy("blue")
+    hold = fleet.hold_reloads(last)
+    fleet.commit("red")
+    fleet.start_pipeline()
+    fleet.wait_until_held()
+    fleet.first.run("kill $(cat pid)")
+    wait_until(lambda: "Restoring" in fleet.output(), 60, "the undo")
+    hold.unlink()
+    fleet.expect_end("blue", "Restoring the previous files of canary")
+
+
+def a_boot_ends_with_the_last_good_files(fleet):
+    """The host first loses power during a check, and later meets the same files again at its boot."""
+    last = fleet.hosts.pop()
+    last.run(TAKE_PORT)
+    hold = fleet.hold_reloads(last)
+    fleet.commit("green", port=TAKEN_PORT)
+    fleet.start_pipeline()
+    fleet.wait_until_held()
+    last.run("systemctl kill -s STOP mirror; systemctl kill -s KILL mirror; systemctl stop mirror")
+    hold.unlink()
+    fleet.shut_down(last)
+    fleet.expect_end("blue", "node-3: vanished")
+    last.run(f"grep -rq 'green' /etc/{fleet.service}")
+    fleet.boot(last)
+    fleet.wait_for_color(last, "blue")
+
+    fleet.shut_down(last)
+    fleet.pipeline = fleet.pipeline.replace(",node-3", "")
+    fleet.deploy("green")
+    for _ in "a new check", "the stored rejection":
+        fleet.boot(last)
+        fleet.wait_for_alert("Address already in use")
+        expect(fleet.served(last) == "blue")
+        fleet.shut_down(last)
+
+
+@test
+def nginx_boots_with_the_last_good_files(story):
+    a_boot_ends_with_the_last_good_files(Fleet(story))
+
+
+@test
+def haproxy_boots_with_the_last_good_files(story):
+    a_boot_ends_with_the_last_good_files(Fleet(story, "haproxy"))
 
 
 if __name__ == "__main__":
