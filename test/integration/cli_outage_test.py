@@ -1,13 +1,11 @@
 #!/usr/bin/env python3
 """Long-running commands outlast a dead connection, a slow link, a failover and a rotation of the cluster key."""
-import contextlib
 import signal
-import socket
-import threading
 import time
 
 from support import expect, main, test
 from support.background import Background
+from support.balancer import Balancer
 from support.keyed import NEW, OLD, Nodes, ask
 from support.mirrors import Site, wait_for_files
 from support.shell import Shell
@@ -15,35 +13,6 @@ from support.story import wait_until
 from support.undo import Operator
 
 JOB = "--", "sh", "-c", "echo running; sleep 1000"
-
-
-class Balancer:
-    """A TCP proxy that passes up to 16 KiB after each pause."""
-
-    def __init__(self, story, target, pause_s=0):
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        self.pause_s, self.sockets, self.dead = pause_s, [], []
-        story.at_end(lambda: [each.close() for each in (self.listener, *self.sockets)])
-        threading.Thread(target=self.accept, args=[int(target.split(":")[1])], daemon=True).start()
-
-    def accept(self, port):
-        with contextlib.suppress(OSError):
-            while True:
-                pair = self.listener.accept()[0], socket.create_connection(("127.0.0.1", port))
-                self.sockets += pair
-                for ends in pair, pair[::-1]:
-                    threading.Thread(target=self.carry, args=ends, daemon=True).start()
-
-    def carry(self, source, sink):
-        with contextlib.suppress(OSError):
-            while (data := source.recv(16384)) and source not in self.dead:
-                sink.sendall(data)
-                time.sleep(self.pause_s * len(data) / 16384)
-
-    def unplug(self):
-        """Its connections stay open and silent. New ones work, as if they reached another member."""
-        self.dead = list(self.sockets)
 
 
 @test
