@@ -48,6 +48,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     char *text = fuzz_text(data, len);
     CHECK(rpc__protocol_of(input) != RPC__PROTOCOL_OPEN || len < RPC__FIRST_BYTES_MAX);
     CHECK(rpc__protocol_of_tls(input) != RPC__PROTOCOL_OPEN || len < RPC__FIRST_BYTES_MAX);
+    CHECK(!rpc__protocol_is_hello_of_client(input) ||
+          rpc__protocol_of_tls(input) != RPC__PROTOCOL_OPEN);
     read_credentials(input, text);
     read_browser_headers(data, len);
     free(text);

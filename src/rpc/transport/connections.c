@@ -240,6 +240,10 @@ void rpc__connection_note_hello(int fd, struct bytes random) {
     pthread_mutex_unlock(&hello_lock);
 }
 
+struct rpc__socket rpc__connection_socket(int fd) {
+    return (struct rpc__socket){fd, cookie_of(fd)};
+}
+
 bool rpc__connection_is_open(struct rpc__socket socket) {
     return socket.cookie != 0 && cookie_of(socket.fd) == socket.cookie;
 }

@@ -45,6 +45,7 @@ struct rpc__socket {
     int fd;
     uint64_t cookie;
 };
+struct rpc__socket rpc__connection_socket(int fd);
 /* gRPC runs TLS over memory, so OpenSSL does not know the socket. The listener therefore notes the
  * random value of each ClientHello. False: not exactly one open connection has sent this value. */
 void rpc__connection_note_hello(int fd, struct bytes random);

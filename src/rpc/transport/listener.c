@@ -5,6 +5,7 @@
 #include "os/logger.h"
 #include "os/thread.h"
 #include "rpc/transport/connections.h"
+#include "rpc/transport/handshakes.h"
 #include "rpc/transport/socket_file.h"
 #include "rpc/transport/tls_clients.h"
 
@@ -35,11 +36,16 @@
 /* When even a refusal needs a descriptor more. */
 #define RETRY_MS 10
 
-/* A connection that has not said enough yet. */
+/* While clients wait, the handshakes in progress are checked at this interval. */
+#define HANDSHAKES_POLL_MS 1
+
+/* A connection that has not said enough yet, or that waits for its TLS handshake. */
 struct newcomer {
     TAILQ_ENTRY(newcomer) link; /* the longest here comes first */
     int fd;
     uint64_t until_ms; /* on clock_ms() */
+    enum rpc__protocol protocol;
+    bool is_queued;
 };
 
 struct rpc__listener {
@@ -56,7 +62,11 @@ struct rpc__listener {
     pthread_t thread;
     TAILQ_HEAD(, newcomer) newcomers;
     size_t newcomer_count;
+    TAILQ_HEAD(handshake_queue, newcomer) queue; /* these are no longer in `newcomers` */
+    bool is_turn_of_newest;
+    struct rpc__handshakes handshakes;
     uint8_t first[RPC__FIRST_BYTES_MAX];
+    size_t first_len;
 };
 
 /* ---- Addresses ------------------------------------------------------------------------------- */
@@ -197,37 +207,67 @@ static bool look(struct rpc__listener *listener, int fd, enum rpc__protocol *ret
     *ret_protocol = RPC__PROTOCOL_OPEN;
     if (len <= 0)
         return len < 0 && (errno == EAGAIN || errno == EINTR);
-    struct bytes first = bytes_of(listener->first, (size_t)len);
+    listener->first_len = (size_t)len;
+    struct bytes first = bytes_of(listener->first, listener->first_len);
     *ret_protocol = is_tls(listener) ? rpc__protocol_of_tls(first) : rpc__protocol_of(first);
     return !is_tls(listener) || *ret_protocol == RPC__PROTOCOL_OPEN || note_hello(fd, first);
 }
 
-static void forget(struct rpc__listener *listener, struct newcomer *newcomer) {
-    TAILQ_REMOVE(&listener->newcomers, newcomer, link);
-    listener->newcomer_count--;
-    free(newcomer);
+static void unlist(struct rpc__listener *listener, struct newcomer *newcomer) {
+    if (newcomer->is_queued) {
+        TAILQ_REMOVE(&listener->queue, newcomer, link);
+    } else {
+        TAILQ_REMOVE(&listener->newcomers, newcomer, link);
+        listener->newcomer_count--;
+    }
 }
 
 static void turn_away(struct rpc__listener *listener, struct newcomer *newcomer) {
     close(newcomer->fd); /* nobody has read from it */
-    forget(listener, newcomer);
+    unlist(listener, newcomer);
+    free(newcomer);
+}
+
+static void hand_on(struct rpc__listener *listener, struct newcomer *newcomer, bool has_tls) {
+    CHECK(epoll_ctl(listener->epoll, EPOLL_CTL_DEL, newcomer->fd, NULL) == 0);
+    unlist(listener, newcomer);
+    listener->take(listener->context, newcomer->protocol, has_tls, newcomer->fd);
+    free(newcomer);
 }
 
 /* It has said more, or has gone. What it said before it went can still be looked at: so its end is
  * told by the events alone. */
 static void listen_to(struct rpc__listener *listener, struct newcomer *newcomer, uint32_t events) {
-    enum rpc__protocol protocol;
-    int fd = newcomer->fd;
     bool has_ended = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
-    if (!look(listener, fd, &protocol) || (protocol == RPC__PROTOCOL_OPEN && has_ended)) {
+    if (!look(listener, newcomer->fd, &newcomer->protocol) ||
+        (has_ended && (newcomer->protocol == RPC__PROTOCOL_OPEN || is_tls(listener)))) {
         turn_away(listener, newcomer);
         return;
     }
-    if (protocol == RPC__PROTOCOL_OPEN)
+    if (newcomer->protocol == RPC__PROTOCOL_OPEN || newcomer->is_queued)
         return;
-    CHECK(epoll_ctl(listener->epoll, EPOLL_CTL_DEL, fd, NULL) == 0);
-    forget(listener, newcomer);
-    listener->take(listener->context, protocol, is_tls(listener), fd);
+    if (!rpc__protocol_is_hello_of_client(bytes_of(listener->first, listener->first_len))) {
+        hand_on(listener, newcomer, is_tls(listener));
+        return;
+    }
+    unlist(listener, newcomer);
+    newcomer->is_queued = true;
+    TAILQ_INSERT_TAIL(&listener->queue, newcomer, link);
+}
+
+/* The oldest and the newest client take turns. In a long queue, clients with a short timeout would
+ * otherwise all be served just before they give up, and patient ones must not starve either. */
+static void begin_handshakes(struct rpc__listener *listener) {
+    while (!TAILQ_EMPTY(&listener->queue) &&
+           rpc__handshakes_may_begin(&listener->handshakes, clock_ms(),
+                                     (uint64_t)clock() / (CLOCKS_PER_SEC / 1000))) {
+        struct newcomer *next = listener->is_turn_of_newest
+                                    ? TAILQ_LAST(&listener->queue, handshake_queue)
+                                    : TAILQ_FIRST(&listener->queue);
+        listener->is_turn_of_newest = !listener->is_turn_of_newest;
+        rpc__handshakes_begin(&listener->handshakes, rpc__connection_socket(next->fd));
+        hand_on(listener, next, true);
+    }
 }
 
 /* Each change of what it has said is one event, so that half a word does not wake us all the
@@ -317,6 +357,9 @@ static void *run(void *argument) {
     for (;;) {
         turn_away_crowd(listener);
         int wait_ms = turn_away_silent(listener);
+        begin_handshakes(listener);
+        if (!TAILQ_EMPTY(&listener->queue))
+            wait_ms = HANDSHAKES_POLL_MS;
         if (listener->is_blocked)
             (void)poll(NULL, 0, RETRY_MS);
         int count = epoll_wait(listener->epoll, events, EVENTS_MAX, wait_ms);
@@ -356,6 +399,7 @@ enum status rpc__listener_new(const char *addresses, struct rpc__listener **ret_
     if (listener == NULL)
         return STATUS_NO_MEMORY;
     TAILQ_INIT(&listener->newcomers);
+    TAILQ_INIT(&listener->queue);
     enum status status = listen_at_each(listener, addresses);
     if (status == STATUS_OK)
         *ret_listener = listener;
@@ -374,6 +418,8 @@ static void stop(struct rpc__listener *listener) {
     CHECK(pthread_join(listener->thread, NULL) == 0);
     struct newcomer *newcomer;
     while ((newcomer = TAILQ_FIRST(&listener->newcomers)) != NULL)
+        turn_away(listener, newcomer);
+    while ((newcomer = TAILQ_FIRST(&listener->queue)) != NULL)
         turn_away(listener, newcomer);
     close(listener->epoll);
     close(listener->stop);

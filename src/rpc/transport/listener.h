@@ -3,7 +3,8 @@
  *
  * A connection is handed on once its first bytes tell what it speaks. One that says nothing waits
  * here for LISTENER_SILENCE_MS, costs no thread, and counts like all others (connections.c). When
- * they alone exceed the limit on connections, the first of them are closed. */
+ * they alone exceed the limit on connections, the first of them are closed. A client that begins
+ * a TLS handshake also waits here for its turn (handshakes.h). */
 #ifndef PHALANX_RPC_LISTENER_H
 #define PHALANX_RPC_LISTENER_H
 

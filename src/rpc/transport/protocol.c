@@ -86,11 +86,10 @@ static bool has_bulk_name(struct bytes extensions) {
            take_vector(&names, 2, &name) && bytes_equal(name, bytes_of_text(RPC__BULK_SERVER_NAME));
 }
 
-static bool offers_http(struct bytes protocols) {
-    static const char http[] = "http/1.1";
+static bool offers(struct bytes protocols, const char *protocol) {
     struct bytes name;
     while (take_vector(&protocols, 1, &name))
-        if (name.len == sizeof http - 1 && memcmp(name.data, http, name.len) == 0)
+        if (bytes_equal(name, bytes_of_text(protocol)))
             return true;
     return false;
 }
@@ -115,5 +114,18 @@ enum rpc__protocol rpc__protocol_of_tls(struct bytes first) {
     if (has_bulk_name(extensions))
         return RPC__PROTOCOL_BULK;
     bool has_protocols = find_list(extensions, EXTENSION_ALPN, &protocols);
-    return has_protocols && !offers_http(protocols) ? RPC__PROTOCOL_GRPC : RPC__PROTOCOL_HTTP;
+    return has_protocols && !offers(protocols, "http/1.1") ? RPC__PROTOCOL_GRPC
+                                                           : RPC__PROTOCOL_HTTP;
+}
+
+bool rpc__protocol_is_hello_of_client(struct bytes first) {
+    struct bytes header, record, type, hello, extensions, protocols;
+    if (!take(&first, 3, &header) || header.data[0] != RECORD_HANDSHAKE ||
+        !take_vector(&first, 2, &record))
+        return false;
+    if (!take(&record, 1, &type) || type.data[0] != HANDSHAKE_CLIENT_HELLO ||
+        !take_vector(&record, 3, &hello) || !find_extensions(hello, &extensions))
+        return false;
+    return !find_list(extensions, EXTENSION_ALPN, &protocols) ||
+           !offers(protocols, RPC__PEER_PROTOCOL);
 }

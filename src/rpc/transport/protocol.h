@@ -29,4 +29,12 @@ enum rpc__protocol rpc__protocol_of(struct bytes first);
  * of HTTP/1.1 offer it, or nothing. */
 enum rpc__protocol rpc__protocol_of_tls(struct bytes first);
 
+/* Nodes offer this protocol after h2, and never select it. It proves nothing, and only spares them
+ * the queue of handshakes. Unlike a server name, it does not affect how a proxy routes them. */
+#define RPC__PEER_PROTOCOL "phalanx-peer"
+
+/* Whether the first TLS record is a whole ClientHello without RPC__PEER_PROTOCOL. A server responds
+ * to a whole one, or closes the connection, even if the client sends nothing more. */
+bool rpc__protocol_is_hello_of_client(struct bytes first);
+
 #endif

@@ -1,6 +1,7 @@
 #include "rpc/transport/tls_client.h"
 
 #include "base/check.h"
+#include "rpc/transport/protocol.h"
 #include "rpc/transport/tls_context.h"
 #include "rpc/transport/tls_failures.h"
 
@@ -92,6 +93,13 @@ typedef int security_callback(const SSL *ssl, const SSL_CTX *context, int operat
 static security_callback *default_security;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static SSL_CTX *model; /* holds the protocol settings; guarded by `lock` */
+static bool is_node;   /* this process dials peers; guarded by `lock` */
+
+static bool offer_peer_protocol(SSL *ssl) {
+    static const uint8_t protocols[] = "\2h2\14" RPC__PEER_PROTOCOL;
+    _Static_assert(sizeof RPC__PEER_PROTOCOL - 1 == '\14', "each name follows its length");
+    return SSL_set_alpn_protos(ssl, protocols, sizeof protocols - 1) == 0;
+}
 
 /* Other libraries in this process run TLS on a socket. */
 static bool is_new_grpc_client(const SSL *ssl) {
@@ -104,7 +112,8 @@ static int on_security_check(const SSL *ssl, const SSL_CTX *context, int operati
     if (operation == SSL_SECOP_VERSION && is_new_grpc_client(ssl)) {
         SSL_set_security_callback((SSL *)ssl, default_security);
         pthread_mutex_lock(&lock);
-        bool is_set = rpc__tls_copy_protocol(model, (SSL *)ssl);
+        bool is_set = rpc__tls_copy_protocol(model, (SSL *)ssl) &&
+                      (!is_node || offer_peer_protocol((SSL *)ssl));
         pthread_mutex_unlock(&lock);
         if (!is_set)
             return 0;
@@ -127,6 +136,7 @@ static void use_protocol(SSL_CTX *context) {
     }
     SSL_CTX_free(model);
     model = context;
+    is_node = rpc__tls_of(context)->dials_peers;
     pthread_mutex_unlock(&lock);
 }
 
