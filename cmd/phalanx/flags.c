@@ -20,7 +20,8 @@
 #define CLOCK_SKEW_MS 60000
 
 #define ADDRESS_DEFAULT "127.0.0.1:9000"
-#define TIMEOUT_MS_DEFAULT 5000
+/* Outlasts a failover from a silent leader. */
+#define TIMEOUT_MS_DEFAULT 10000
 
 /* Each takes a flag's text, and answers NULL or what would have been right. */
 typedef const char *setter(struct cli_flags *flags, const char *text);
@@ -302,7 +303,7 @@ static const struct {
                        .set = set_user},
     [CLI_FLAG_OUTPUT] = {{"o", "FORMAT", "text json", "output: text (default) or json"},
                          .set = set_output},
-    [CLI_FLAG_TIMEOUT] = {{"timeout", "TIME", NULL, "timeout, including retries (5s)"},
+    [CLI_FLAG_TIMEOUT] = {{"timeout", "TIME", NULL, "timeout, including retries (10s; probes 5s)"},
                           .set = set_timeout},
     [CLI_FLAG_CONSISTENCY] = {{"consistency", "LEVEL", "linearizable stale",
                                "linearizable (default), or stale: read the server's local state"},

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 static enum cli_exit list_members(void *members, struct cli_caller *caller) {
+    cli_caller_hurry(caller);
     return cli_caller_members(caller, "-cluster", members);
 }
 

@@ -59,6 +59,7 @@ static enum cli_exit print(const struct question *q) {
 static enum cli_exit ask(void *context, struct cli_caller *caller) {
     struct question *q = context;
     uint64_t give_up_at_ms = clock_ms() + q->flags->wait_ms;
+    cli_caller_hurry(caller);
     for (bool is_first = true;; is_first = false) {
         enum cli_exit end = cli_caller_read(caller, "ok-to-stop", true, attempt, q);
         if (end != CLI_EXIT_OK)

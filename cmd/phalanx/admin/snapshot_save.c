@@ -196,7 +196,7 @@ static enum cli_exit download(const struct cli_caller *first, struct cli_flags f
     struct cli_caller *caller = cli_caller_new_beside(first, &flags);
     if (caller == NULL)
         return CLI_EXIT_USAGE;
-    cli_routes_pin(cli_caller_routes(caller, 0), save->source.route);
+    cli_caller_pin(caller, save->source.route);
     save->taken_at_unix_s = (uint64_t)time(NULL);
     cli_progress_init(&save->progress, "snapshot save", NULL, false);
     /* Once pieces have arrived, another attempt would begin anew after them. */

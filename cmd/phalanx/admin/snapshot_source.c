@@ -3,6 +3,7 @@
 #include "os/clock.h"
 #include "phalanx/client/probe.h"
 #include "phalanx/output/output.h"
+#include "resolver/resolver.h"
 
 #include <poll.h>
 
@@ -38,7 +39,7 @@ static void ask_one(struct search *search, struct cli_caller *caller, size_t ind
     cli_caller_ask(caller, index, cli_probe_attempt, &probe, &search->outcome);
     search->may_improve |= cli_probe_exit(&search->outcome) == CLI_EXIT_UNAVAILABLE;
     if (probe.has_status && (probe.status.cluster_id != 0 || search->best.address[0] == '\0'))
-        note(search, &probe.status, cli_routes_current(cli_caller_routes(caller, index)));
+        note(search, &probe.status, cli_pool_route(cli_caller_probes(caller, index))->ip);
 }
 
 static void ask_each(struct search *search, const struct cli_caller *addresses) {
@@ -49,7 +50,7 @@ static void ask_each(struct search *search, const struct cli_caller *addresses) 
         search->asked = cli_caller_address(addresses, i);
         do
             ask_one(search, caller, i);
-        while (!search->best.is_current && cli_routes_give_up(cli_caller_routes(caller, i)));
+        while (!search->best.is_current && cli_pool_skip(cli_caller_probes(caller, i)));
     }
     cli_caller_free(caller);
 }
@@ -64,7 +65,9 @@ enum cli_exit cli_snapshot_choose(const struct cli_flags *flags, const struct cl
     struct search search = {.flags = *flags};
     uint64_t end_at_ms = clock_ms() + flags->timeout_ms;
     size_t count = cli_caller_count(caller);
-    if (count == 1 && cli_routes_has_several(cli_caller_routes(caller, 0), flags->timeout_ms))
+    if (count == 1)
+        (void)resolver_refresh(cli_caller_address(caller, 0), flags->timeout_ms / 2);
+    if (count == 1 && cli_name_has_several_hosts(cli_caller_address(caller, 0)))
         count = NODES_PER_NAME;
     search.flags.timeout_ms = least(flags->timeout_ms, flags->timeout_ms / count + ATTEMPT_MS_MIN);
     ask_each(&search, caller);

@@ -37,6 +37,7 @@ static void attempt_report(void *context, struct rpc_client *client, uint64_t ti
 static enum cli_exit show_once(void *context, struct cli_caller *caller) {
     const struct cli_invocation *invocation = context;
     static struct node_report report; /* large */
+    cli_caller_hurry(caller);
     enum cli_exit end =
         cli_caller_read(caller, invocation->command->name, false, attempt_report, &report);
     if (end != CLI_EXIT_OK)

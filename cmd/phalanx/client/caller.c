@@ -7,67 +7,43 @@
 #include "phalanx/client/denial.h"
 #include "phalanx/client/login.h"
 #include "phalanx/client/retry.h"
-#include "phalanx/client/routes.h"
 #include "phalanx/client/tls.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-/* Addresses on a command line; more are an error. */
-#define SERVERS_MAX ((size_t)32)
-
-/* Pause after a round through all servers; doubled each time. */
-#define PAUSE_MS_MIN 50
-#define PAUSE_MS_MAX 800
+/* Probes report a server's state, so by default they do not wait for a failover. */
+#define PROBE_TIMEOUT_MS 5000
 
 /* The least time for an attempt while other servers could still be asked. */
 #define ATTEMPT_MS_MIN 500
 
-struct server {
-    char address[ADDRESS_BYTES_MAX];
-    struct cli_routes *routes;
-    struct rpc_outcome failure; /* in the current request; RPC_OK: none */
-    bool was_in_vain;           /* it was asked and could not help: a later hint at it is ignored */
-};
+/* A retry with less time would probably time out, and leave a write's outcome unknown. */
+#define RETRY_MS_MIN 200
 
 struct cli_caller {
     uint64_t timeout_ms;
+    uint64_t probe_timeout_ms;
+    bool is_for_renewals;
     struct rpc_credentials *credentials; /* NULL: plaintext */
     bool owns_credentials;
     struct cli_login login;
+    struct cli_pool *pool;
     size_t count;
-    size_t current;         /* where the next request starts: where the last one ended */
     enum rpc_code code;     /* of the newest attempt */
     enum rpc_code expected; /* of the next request; RPC_OK: nothing special */
     bool expects_too_large; /* likewise */
     bool was_too_large;     /* the newest request, if that was expected */
-    /* The last one is the leader that an answer named, if its address was not given. */
-    struct server servers[SERVERS_MAX + 1];
+    /* These are indexed by address. The first two also have CLI_ADDRESS_OF_LEADER. */
+    char addresses[CLI_ADDRESSES_MAX + 1][ADDRESS_BYTES_MAX];
+    struct rpc_outcome failures[CLI_ADDRESSES_MAX + 1]; /* in this request; RPC_OK: none */
+    struct cli_pool *probes[CLI_ADDRESSES_MAX];
 };
 
 /* ---- Servers ------------------------------------------------------------------------------- */
-
-static bool server_open(const struct cli_caller *caller, struct server *server, const char *address,
-                        size_t len) {
-    if (len >= sizeof server->address)
-        return false;
-    memcpy(server->address, address, len);
-    server->address[len] = '\0';
-    server->was_in_vain = false;
-    server->failure.code = RPC_OK;
-    server->routes = cli_routes_new(server->address, caller->credentials);
-    return server->routes != NULL;
-}
-
-static void server_close(struct server *server) {
-    cli_routes_free(server->routes);
-    server->routes = NULL;
-    server->address[0] = '\0';
-}
 
 /* It may be a URL, as for etcdctl; but unix:2379 is a host and a port. tls.h decides about TLS, for
  * all addresses alike. */
@@ -78,16 +54,19 @@ static bool add_server(struct cli_caller *caller, const char *address, size_t le
         address = url.address;
         len = strlen(address);
     }
-    if (caller->count == SERVERS_MAX) {
-        cli_error("-addr: at most %zu addresses", SERVERS_MAX);
+    if (caller->count == CLI_ADDRESSES_MAX) {
+        cli_error("-addr: at most %zu addresses", CLI_ADDRESSES_MAX);
         return false;
     }
     if (memchr(address, '@', len) != NULL && address_socket_path(address) == NULL) {
         cli_error("-addr: must not contain a user or a password; give them with -user");
         return false;
     }
-    if (server_open(caller, &caller->servers[caller->count], address, len)) {
-        caller->count++;
+    char(*copy)[ADDRESS_BYTES_MAX] = &caller->addresses[caller->count];
+    snprintf(*copy, sizeof *copy, "%.*s", (int)len, address);
+    if (len < sizeof *copy && rpc_client_accepts(*copy)) {
+        caller->probes[caller->count++] =
+            cli_pool_new(copy, 1, caller->credentials, RPC_USE_PROBES);
         return true;
     }
     cli_error_hiding_secrets("-addr: %.*s: must be host:port or [IPv6]:port", (int)len, address);
@@ -98,7 +77,9 @@ static struct cli_caller *caller_new(const struct cli_flags *flags,
                                      struct rpc_credentials *credentials, bool owns_credentials) {
     struct cli_caller *caller = calloc(1, sizeof *caller);
     CHECK(caller != NULL);
-    caller->timeout_ms = flags->timeout_ms;
+    cli_caller_set_timeout(caller, flags->timeout_ms);
+    if (!(flags->given & CLI_FLAG_BIT(CLI_FLAG_TIMEOUT)))
+        caller->probe_timeout_ms = least(flags->timeout_ms, PROBE_TIMEOUT_MS);
     caller->credentials = credentials;
     caller->owns_credentials = owns_credentials;
     caller->login = cli_login_of(flags);
@@ -110,8 +91,10 @@ static struct cli_caller *caller_new(const struct cli_flags *flags,
         }
         address += len;
         if (*address == '\0')
-            return caller;
+            break;
     }
+    caller->pool = cli_pool_new(caller->addresses, caller->count, credentials, RPC_USE_REQUESTS);
+    return caller;
 }
 
 struct cli_caller *cli_caller_new(const struct cli_flags *flags) {
@@ -127,13 +110,30 @@ struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
         return cli_tls_open(flags, false, &credentials) ? caller_new(flags, credentials, true)
                                                         : NULL;
     struct cli_caller *caller = caller_new(flags, first->credentials, false);
-    if (caller != NULL && first->current < caller->count)
-        caller->current = first->current; /* the addresses before it have failed */
+    const struct cli_route *route = cli_pool_route(first->pool);
+    if (caller != NULL && strcmp(route->address, caller->addresses[route->index]) == 0)
+        cli_pool_prefer(caller->pool, route); /* the routes before it have failed */
     return caller;
 }
 
 void cli_caller_set_timeout(struct cli_caller *caller, uint64_t timeout_ms) {
-    caller->timeout_ms = timeout_ms;
+    caller->timeout_ms = caller->probe_timeout_ms = timeout_ms;
+}
+
+void cli_caller_hurry(struct cli_caller *caller) {
+    caller->timeout_ms = caller->probe_timeout_ms;
+}
+
+void cli_caller_set_use(struct cli_caller *caller, enum rpc_client_use use) {
+    caller->is_for_renewals = use == RPC_USE_RENEWALS;
+    cli_pool_set_use(caller->pool, use);
+}
+
+void cli_caller_pin(struct cli_caller *caller, const char *ip) {
+    struct cli_route route = {.index = 0};
+    memcpy(route.address, caller->addresses[0], sizeof route.address);
+    snprintf(route.ip, sizeof route.ip, "%s", ip);
+    cli_pool_pin(caller->pool, &route);
 }
 
 void cli_caller_expect(struct cli_caller *caller, enum rpc_code code) {
@@ -151,8 +151,9 @@ bool cli_caller_was_too_large(const struct cli_caller *caller) {
 void cli_caller_free(struct cli_caller *caller) {
     if (caller == NULL)
         return;
-    for (size_t i = 0; i <= SERVERS_MAX; i++)
-        cli_routes_free(caller->servers[i].routes);
+    cli_pool_free(caller->pool);
+    for (size_t i = 0; i < caller->count; i++)
+        cli_pool_free(caller->probes[i]);
     if (caller->owns_credentials)
         cli_tls_close(caller->credentials);
     free(caller);
@@ -172,30 +173,29 @@ size_t cli_caller_count(const struct cli_caller *caller) {
 }
 
 const char *cli_caller_address(const struct cli_caller *caller, size_t index) {
-    return caller->servers[index].address;
+    return caller->addresses[index];
 }
 
-struct cli_routes *cli_caller_routes(const struct cli_caller *caller, size_t index) {
-    return caller->servers[index].routes;
+struct cli_pool *cli_caller_probes(const struct cli_caller *caller, size_t index) {
+    return caller->probes[index];
 }
 
 enum rpc_code cli_caller_code(const struct cli_caller *caller) {
     return caller->code;
 }
 
+static uint64_t left_until(uint64_t deadline_ms) {
+    uint64_t now = clock_ms();
+    return now < deadline_ms ? deadline_ms - now : 1;
+}
+
 /* One attempt, and another one if the login had ended. */
-static void ask(struct cli_caller *caller, struct server *server, cli_attempt *attempt,
-                void *context, uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
-    uint64_t deadline_ms = clock_ms() + timeout_ms;
-    cli_routes_choose(server->routes, timeout_ms);
-    struct rpc_client *client = cli_routes_client(server->routes);
+static void ask(struct cli_caller *caller, struct rpc_client *client, cli_attempt *attempt,
+                void *context, uint64_t deadline_ms, struct rpc_outcome *ret_outcome) {
     for (int attempts = 0; attempts < 2; attempts++) {
-        uint64_t now = clock_ms();
-        uint64_t left_ms = now < deadline_ms ? deadline_ms - now : 1;
-        if (!cli_login_use(&caller->login, client, left_ms, ret_outcome))
+        if (!cli_login_use(&caller->login, client, left_until(deadline_ms), ret_outcome))
             return;
-        now = clock_ms();
-        attempt(context, client, now < deadline_ms ? deadline_ms - now : 1, ret_outcome);
+        attempt(context, client, left_until(deadline_ms), ret_outcome);
         if (!cli_login_has_ended(&caller->login, ret_outcome))
             return;
     }
@@ -215,9 +215,23 @@ static void attempt_relayed(void *context, struct rpc_client *client, uint64_t t
     rpc_client_set_member(client, 0);
 }
 
+static const struct rpc_outcome unconnected = {.code = RPC_UNAVAILABLE,
+                                               .is_not_applied = true,
+                                               .detail = "cannot connect"};
+
 void cli_caller_ask(struct cli_caller *caller, size_t index, cli_attempt *attempt, void *context,
                     struct rpc_outcome *ret_outcome) {
-    ask(caller, &caller->servers[index], attempt, context, caller->timeout_ms, ret_outcome);
+    struct cli_pool *pool = caller->probes[index];
+    uint64_t deadline_ms = clock_ms() + caller->probe_timeout_ms;
+    enum rpc_connection connection;
+    cli_pool_start_over(pool);
+    do
+        connection = cli_pool_connect(pool, deadline_ms, caller->probe_timeout_ms, ret_outcome);
+    while (connection == RPC_DISCONNECTED && cli_pool_has_untried(pool));
+    if (connection == RPC_CONNECTED)
+        ask(caller, cli_pool_client(pool), attempt, context, deadline_ms, ret_outcome);
+    else if (connection == RPC_CONNECTING && !cli_pool_is_dialing(pool, 0, ret_outcome))
+        *ret_outcome = unconnected;
 }
 
 void cli_caller_ask_member(struct cli_caller *caller, size_t index, uint64_t member,
@@ -226,19 +240,17 @@ void cli_caller_ask_member(struct cli_caller *caller, size_t index, uint64_t mem
     cli_caller_ask(caller, index, attempt_relayed, &relayed, ret_outcome);
 }
 
-/* The server at the leader's address that an answer named; opened if the address was not given.
- * SERVERS_MAX + 1: there is no use in asking it. */
-static size_t find_leader(struct cli_caller *caller, const char *address) {
+/* The path of a Unix socket is on the leader's host, which may not be this one. */
+static void prefer_leader(struct cli_caller *caller, const char *address) {
+    struct cli_route route = {.index = CLI_ADDRESS_OF_LEADER};
     for (size_t i = 0; i < caller->count; i++)
-        if (strcmp(caller->servers[i].address, address) == 0)
-            return caller->servers[i].was_in_vain ? SERVERS_MAX + 1 : i;
-    if (address_socket_path(address)) /* a path on the leader's host, which may not be this one */
-        return SERVERS_MAX + 1;
-    struct server *guest = &caller->servers[SERVERS_MAX];
-    if (guest->routes != NULL && strcmp(guest->address, address) == 0)
-        return guest->was_in_vain ? SERVERS_MAX + 1 : SERVERS_MAX;
-    server_close(guest);
-    return server_open(caller, guest, address, strlen(address)) ? SERVERS_MAX : SERVERS_MAX + 1;
+        if (strcmp(caller->addresses[i], address) == 0)
+            route.index = i;
+    if (route.index == CLI_ADDRESS_OF_LEADER &&
+        (address_socket_path(address) || !rpc_client_accepts(address)))
+        return;
+    snprintf(route.address, sizeof route.address, "%s", address);
+    cli_pool_prefer(caller->pool, &route);
 }
 
 /* ---- Attempts ------------------------------------------------------------------------------ */
@@ -251,90 +263,88 @@ struct pursuit {
     struct rpc_outcome outcome; /* of the newest attempt */
     size_t asked;               /* the server of that attempt */
     uint64_t deadline_ms;
-    uint64_t pause_ms;
-    size_t attempts; /* in this round: since the last pause */
-    size_t hurries;  /* pauses that a connection cut short */
+    size_t sent_count;
 };
 
-/* How long an attempt may take: all the time left for an only server, otherwise half of it, so that
- * a server that hangs leaves time for the others. */
-static uint64_t attempt_timeout(const struct pursuit *p, uint64_t left_ms) {
-    bool is_only = p->caller->count == 1 && p->asked == 0 &&
-                   !cli_routes_has_several(p->caller->servers[0].routes, left_ms);
-    uint64_t now = clock_ms(); /* resolving the name took some of the time */
-    left_ms = now < p->deadline_ms ? p->deadline_ms - now : 1;
-    if (is_only)
-        return left_ms;
-    uint64_t half_ms = left_ms / 2;
-    if (half_ms >= ATTEMPT_MS_MIN)
-        return half_ms;
-    return left_ms < ATTEMPT_MS_MIN ? left_ms : ATTEMPT_MS_MIN;
+/* When an attempt ends, so that a server that hangs leaves time for the others. Renewals are
+ * repeated anyway, so their last attempt is as long as the first: a shorter one would take a distant
+ * server for a dead one. */
+static uint64_t attempt_deadline(const struct pursuit *p, bool may_repeat) {
+    const struct cli_caller *caller = p->caller;
+    if (!cli_pool_has_several(caller->pool))
+        return caller->is_for_renewals ? clock_ms() + caller->timeout_ms : p->deadline_ms;
+    if (caller->is_for_renewals)
+        return clock_ms() + caller->timeout_ms / 2;
+    uint64_t half_ms = left_until(p->deadline_ms) / 2;
+    if (p->sent_count == 0 && may_repeat && (!p->retry.is_write || p->retry.has_request_id))
+        half_ms = least(half_ms, caller->probe_timeout_ms / 2);
+    return least(clock_ms() + (half_ms > ATTEMPT_MS_MIN ? half_ms : ATTEMPT_MS_MIN),
+                 p->deadline_ms);
 }
 
-static void move_on(struct pursuit *p, enum cli_next next) {
+/* Takes `p->outcome` as the result at the address with this index. */
+static enum cli_next record(struct pursuit *p, size_t index) {
     struct cli_caller *caller = p->caller;
-    caller->servers[p->asked].was_in_vain = true;
-    (void)cli_routes_give_up(caller->servers[p->asked].routes); /* all get another turn */
-    size_t leader =
-        next == CLI_NEXT_LEADER ? find_leader(caller, p->outcome.leader) : SERVERS_MAX + 1;
-    if (leader <= SERVERS_MAX)
-        caller->current = leader;
-    else
-        caller->current = caller->current + 1 < caller->count ? caller->current + 1 : 0;
+    p->asked = index;
+    caller->code = p->outcome.code;
+    /* The last attempts have little time, and their timeout would hide the server's reason. */
+    if (caller->failures[index].code == RPC_OK || p->outcome.code != RPC_DEADLINE_EXCEEDED)
+        caller->failures[index] = p->outcome;
+    enum cli_next next = cli_retry_next(&p->retry, &p->outcome, caller->addresses[index]);
+    caller->was_too_large = caller->expects_too_large && cli_retry_is_too_large(&p->outcome);
+    return caller->was_too_large ? CLI_NEXT_STOP : next;
 }
 
-/* Sleep, but return early when a connection is established: gRPC connects only while a caller
- * waits. Once for each server, as one may connect and hang up again and again. */
-static void pause_for_connections(struct pursuit *p) {
+static void record_timeout(struct pursuit *p) {
     struct cli_caller *caller = p->caller;
-    uint64_t end_ms = clock_ms() + p->pause_ms;
-    for (size_t i = 0; i < caller->count; i++)
-        if (rpc_client_connects(cli_routes_client(caller->servers[i].routes),
-                                p->pause_ms / caller->count) &&
-            p->hurries++ < caller->count)
-            return;
-    uint64_t now = clock_ms();
-    if (now < end_ms)
-        poll(NULL, 0, (int)(end_ms - now));
-}
-
-/* Pauses after each round, but never past the deadline. Returns the time left; 0: give up. */
-static uint64_t breathe(struct pursuit *p) {
-    uint64_t now = clock_ms();
-    if (++p->attempts > p->caller->count) {
-        if (now + p->pause_ms >= p->deadline_ms)
-            return 0;
-        pause_for_connections(p);
-        p->attempts = 0;
-        p->pause_ms = p->pause_ms * 2 < PAUSE_MS_MAX ? p->pause_ms * 2 : PAUSE_MS_MAX;
-        now = clock_ms();
+    if (p->retry.code == RPC_OK) { /* nothing is recorded yet */
+        p->outcome = unconnected;
+        (void)record(p, 0);
+        (void)cli_pool_is_dialing(caller->pool, 0, &caller->failures[0]);
     }
-    return now < p->deadline_ms ? p->deadline_ms - now : 0;
+    for (size_t i = 0; i < caller->count; i++)
+        if (caller->failures[i].code == RPC_OK)
+            (void)cli_pool_is_dialing(caller->pool, i, &caller->failures[i]);
+}
+
+/* False: the time is up. */
+static bool await_connection(struct pursuit *p) {
+    struct cli_caller *caller = p->caller;
+    uint64_t reserve_ms = p->sent_count > 0 ? least(RETRY_MS_MIN, caller->timeout_ms / 4) : 0;
+    for (;;) {
+        enum rpc_connection connection = cli_pool_connect(caller->pool, p->deadline_ms - reserve_ms,
+                                                          caller->timeout_ms, &p->outcome);
+        if (connection == RPC_CONNECTING)
+            return false;
+        const struct cli_route *route = cli_pool_route(caller->pool);
+        if (route->index == CLI_ADDRESS_OF_LEADER)
+            memcpy(caller->addresses[route->index], route->address, sizeof route->address);
+        if (connection == RPC_CONNECTED)
+            return true;
+        (void)record(p, route->index); /* nothing was sent */
+    }
 }
 
 static void pursue(struct pursuit *p, bool may_repeat, cli_attempt *attempt, void *context) {
     struct cli_caller *caller = p->caller;
+    struct cli_pool *pool = caller->pool;
     p->deadline_ms = clock_ms() + caller->timeout_ms;
-    p->pause_ms = PAUSE_MS_MIN;
-    uint64_t left_ms = caller->timeout_ms;
-    for (size_t i = 0; i <= SERVERS_MAX; i++)
-        caller->servers[i].failure.code = RPC_OK;
-    while (left_ms > 0) {
-        p->asked = caller->current;
-        struct server *server = &caller->servers[p->asked];
-        ask(caller, server, attempt, context, attempt_timeout(p, left_ms), &p->outcome);
-        caller->code = p->outcome.code;
-        /* The last attempts have little time, and their timeout would hide the server's reason. */
-        if (server->failure.code == RPC_OK || p->outcome.code != RPC_DEADLINE_EXCEEDED)
-            server->failure = p->outcome;
-        enum cli_next next = cli_retry_next(&p->retry, &p->outcome, server->address);
-        caller->was_too_large = caller->expects_too_large && cli_retry_is_too_large(&p->outcome);
-        if (next == CLI_NEXT_STOP || caller->was_too_large ||
-            !(may_repeat || p->outcome.is_not_applied))
+    for (size_t i = 0; i <= CLI_ADDRESSES_MAX; i++)
+        caller->failures[i].code = RPC_OK;
+    for (; await_connection(p); p->sent_count++) {
+        ask(caller, cli_pool_client(pool), attempt, context, attempt_deadline(p, may_repeat),
+            &p->outcome);
+        enum cli_next next = record(p, cli_pool_route(pool)->index);
+        if (cli_retry_is_transient(p->outcome.code) && !caller->was_too_large)
+            cli_pool_fail(pool, p->outcome.code);
+        else
+            cli_pool_succeed(pool);
+        if (next == CLI_NEXT_STOP || !(may_repeat || p->outcome.is_not_applied))
             return;
-        left_ms = breathe(p);
-        move_on(p, next);
+        if (next == CLI_NEXT_LEADER)
+            prefer_leader(caller, p->outcome.leader);
     }
+    record_timeout(p);
 }
 
 /* ---- Lines --------------------------------------------------------------------------------- */
@@ -411,23 +421,23 @@ const char *cli_caller_hint(const struct rpc_outcome *outcome) {
     return "";
 }
 
-static void describe(struct failure *text, const struct server *server) {
-    const char *hint = cli_caller_hint(&server->failure);
-    failure_print(text, "%s%s%s: %s: %s%s", text->text, *text->text ? "; " : "", server->address,
-                  rpc_code_name(server->failure.code), server->failure.detail,
+static void describe(struct failure *text, const char *address, const struct rpc_outcome *failure) {
+    const char *hint = cli_caller_hint(failure);
+    failure_print(text, "%s%s%s: %s: %s%s", text->text, *text->text ? "; " : "", address,
+                  rpc_code_name(failure->code), failure->detail,
                   strstr(text->text, hint) ? "" : hint);
 }
 
 /* After an outage, every server's error matters, above all of those that could be reached. */
 static struct failure describe_failures(const struct pursuit *p, enum cli_exit end) {
-    const struct server *servers = p->caller->servers;
+    const struct rpc_outcome *failures = p->caller->failures;
     struct failure text = {0};
     bool is_outage = end == CLI_EXIT_UNAVAILABLE || end == CLI_EXIT_UNKNOWN;
     for (int unreachable = 0; unreachable <= 1; unreachable++)
-        for (size_t i = 0; i <= SERVERS_MAX; i++)
-            if (servers[i].failure.code != RPC_OK && (is_outage || i == p->asked) &&
-                (strstr(servers[i].failure.detail, "cannot connect") != NULL) == unreachable)
-                describe(&text, &servers[i]);
+        for (size_t i = 0; i <= CLI_ADDRESSES_MAX; i++)
+            if (failures[i].code != RPC_OK && (is_outage || i == p->asked) &&
+                (strstr(failures[i].detail, "cannot connect") != NULL) == unreachable)
+                describe(&text, p->caller->addresses[i], &failures[i]);
     if (p->outcome.code == RPC_PERMISSION_DENIED)
         cli_denial_explain(p->caller->login.user, p->request, p->txn, &text);
     return text;

@@ -3,7 +3,7 @@
 #ifndef PHALANX_CLI_CALLER_H
 #define PHALANX_CLI_CALLER_H
 
-#include "phalanx/client/routes.h"
+#include "phalanx/client/pool.h"
 #include "phalanx/exit.h"
 #include "phalanx/flags.h"
 #include "rpc/client/client.h"
@@ -18,6 +18,12 @@ struct cli_caller *cli_caller_new(const struct cli_flags *flags);
 struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
                                          const struct cli_flags *flags);
 void cli_caller_set_timeout(struct cli_caller *caller, uint64_t timeout_ms);
+/* Gives all requests the timeout of probes. */
+void cli_caller_hurry(struct cli_caller *caller);
+/* For commands that keep running; before their first request. */
+void cli_caller_set_use(struct cli_caller *caller, enum rpc_client_use use);
+/* Sends all requests to this ip:port of the first address; empty: to any. */
+void cli_caller_pin(struct cli_caller *caller, const char *ip);
 void cli_caller_free(struct cli_caller *caller);
 
 /* Run the body of a command with a caller of its own. */
@@ -85,10 +91,10 @@ const char *cli_caller_hint(const struct rpc_outcome *outcome);
 void cli_caller_ask_member(struct cli_caller *caller, size_t index, uint64_t member,
                            cli_attempt *attempt, void *context, struct rpc_outcome *ret_outcome);
 
-/* The addresses given, for commands that ask each of them; one attempt each, and no line. */
+/* The addresses given, for commands that ask each of them; one attempt each with the timeout of probes, and no line. */
 size_t cli_caller_count(const struct cli_caller *caller);
 const char *cli_caller_address(const struct cli_caller *caller, size_t index);
-struct cli_routes *cli_caller_routes(const struct cli_caller *caller, size_t index);
+struct cli_pool *cli_caller_probes(const struct cli_caller *caller, size_t index);
 void cli_caller_ask(struct cli_caller *caller, size_t index, cli_attempt *attempt, void *context,
                     struct rpc_outcome *ret_outcome);
 

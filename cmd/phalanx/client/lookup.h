@@ -1,7 +1,8 @@
-/* Resolves a server's name, within a time limit. */
+/* Resolves a server's name. */
 #ifndef PHALANX_CLI_LOOKUP_H
 #define PHALANX_CLI_LOOKUP_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -14,8 +15,11 @@ struct cli_lookup {
     char routes[CLI_ROUTES_MAX][CLI_ROUTE_BYTES_MAX];
 };
 
-/* `address` is host:port. There are no routes if the lookup fails or takes too long, or if the host
+/* `address` is host:port. This starts a lookup, and returns what earlier ones have found. There are no routes if none has succeeded, or if the host
  * is an IP address or localhost. */
-void cli_look_up(const char *address, uint64_t timeout_ms, struct cli_lookup *ret_lookup);
+void cli_look_up(const char *address, struct cli_lookup *ret_lookup);
+
+/* By the lookups so far. One IP address of each family is most likely one host. */
+bool cli_name_has_several_hosts(const char *address);
 
 #endif

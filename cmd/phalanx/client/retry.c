@@ -33,6 +33,10 @@ static enum verdict verdict_of(enum rpc_code code) {
     return VERDICT_BROKEN; /* a code of a later version */
 }
 
+bool cli_retry_is_transient(enum rpc_code code) {
+    return verdict_of(code) == VERDICT_TRANSIENT;
+}
+
 /* The servers have no room for another session. The client id was made for this request, and no
  * earlier attempt may have reached them, so nothing was applied. The request can go without an
  * id. */

@@ -26,6 +26,9 @@ enum cli_next {
 enum cli_next cli_retry_next(struct cli_retry *retry, const struct rpc_outcome *outcome,
                              const char *asked);
 
+/* Whether another server, or a later attempt, may do better. */
+bool cli_retry_is_transient(enum rpc_code code);
+
 /* How the program ends when there is no further attempt. */
 enum cli_exit cli_retry_exit(const struct cli_retry *retry);
 

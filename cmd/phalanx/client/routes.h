@@ -1,34 +1,60 @@
-/* The connections to one address of -addr. A name may resolve to many nodes, and each of its IP
+/* Decides which server to dial next. A name of -addr may resolve to many nodes, and each of its IP
  * addresses is a route. gRPC alone would keep using the first, even if it never responds. */
 #ifndef PHALANX_CLI_ROUTES_H
 #define PHALANX_CLI_ROUTES_H
 
+#include "base/bounds.h"
 #include "phalanx/client/lookup.h"
-#include "rpc/client/client.h"
 
-struct cli_routes;
+#include <stdbool.h>
 
-/* Borrows the credentials. NULL: the address is not host:port. */
-struct cli_routes *cli_routes_new(const char *address, struct rpc_credentials *credentials);
-void cli_routes_free(struct cli_routes *routes);
+/* Addresses on a command line; more are an error. */
+#define CLI_ADDRESSES_MAX ((size_t)32)
 
-/* Whether the name resolves to several hosts. Resolves it first if needed, within `timeout_ms`. */
-bool cli_routes_has_several(struct cli_routes *routes, uint64_t timeout_ms);
+/* The index of a leader that a response has named, and that -addr lacks. */
+#define CLI_ADDRESS_OF_LEADER CLI_ADDRESSES_MAX
 
-/* Moves to the first route that connects within `timeout_ms`, beginning with the current one.
- * Routes that were given up count only after half of that time, or if all others fail. */
-void cli_routes_choose(struct cli_routes *routes, uint64_t timeout_ms);
+/* Beyond this many routes, the one that was dialed longest ago counts as untried again. */
+#define CLI_DIALS_MAX (2 * CLI_ROUTES_MAX)
 
-/* The current route's client. cli_routes_has_several() and cli_routes_choose() invalidate it. */
-struct rpc_client *cli_routes_client(const struct cli_routes *routes);
+struct cli_route {
+    size_t index; /* of the address */
+    char address[ADDRESS_BYTES_MAX];
+    char ip[CLI_ROUTE_BYTES_MAX]; /* ip:port; empty: the address is no name, or is not resolved */
+};
 
-/* Gives up the current route after a failure. False: no other route is left to try. */
-bool cli_routes_give_up(struct cli_routes *routes);
+struct cli_dial {
+    struct cli_route route;
+    uint64_t dialed_at_ms; /* 0: this slot is free */
+    uint64_t again_at_ms;
+};
 
-/* The current route as ip:port; empty: gRPC resolves the name. */
-const char *cli_routes_current(const struct cli_routes *routes);
+/* The owner sets the first four fields, and zeroes the last. */
+struct cli_routes {
+    char (*addresses)[ADDRESS_BYTES_MAX]; /* borrowed */
+    size_t count;
+    struct cli_route preferred; /* is dialed before other untried ones; no address: none */
+    bool is_pinned;             /* to `preferred` */
+    struct cli_dial dials[CLI_DIALS_MAX];
+};
 
-/* Restricts all later requests to `route`, a value returned by cli_routes_current(). */
-void cli_routes_pin(struct cli_routes *routes, const char *route);
+/* Whether both lead to the same IP address and port, under whichever name. */
+bool cli_route_is_same(const struct cli_route *a, const struct cli_route *b);
+
+/* The first untried route, or else the one that was dialed longest ago. With `is_random`, the routes
+ * of a name are in random order, so that the clients of a lost node do not all move to the same
+ * one. False: none may be dialed at `now_ms`. This starts DNS lookups, but never waits for them. */
+bool cli_routes_next(const struct cli_routes *routes, uint64_t now_ms, bool is_random,
+                     struct cli_route *ret_route);
+bool cli_routes_has_untried(const struct cli_routes *routes);
+
+/* Replaces the record of this route's last dial. */
+void cli_routes_note(struct cli_routes *routes, const struct cli_dial *dial);
+
+/* Makes all routes untried again. */
+void cli_routes_reset(struct cli_routes *routes);
+
+/* Whether the first address, which the user prefers, leads to this route. */
+bool cli_routes_is_first(const struct cli_routes *routes, const struct cli_route *route);
 
 #endif

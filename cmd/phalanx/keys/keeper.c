@@ -231,6 +231,8 @@ struct cli_keeper *cli_keeper_new(const struct cli_invocation *invocation,
     flags.timeout_ms = least(flags.timeout_ms, keeper->ttl_ms > 3000 ? keeper->ttl_ms / 3 : 1000);
     keeper->caller = cli_caller_new_beside(caller, &flags);
     CHECK(keeper->caller != NULL); /* the same addresses were taken before */
+    cli_caller_hurry(keeper->caller);
+    cli_caller_set_use(keeper->caller, RPC_USE_RENEWALS);
     CHECK(pthread_mutex_init(&keeper->lock, NULL) == 0);
     keeper->thread = thread_start("keeper", keep, keeper);
     return keeper;

@@ -99,6 +99,8 @@ enum cli_exit cli_run_lease_revoke(const struct cli_invocation *invocation) {
 /* Three times in its life, so that two may fail. */
 static enum cli_exit keep_alive(void *context, struct cli_caller *caller) {
     const struct order *order = context;
+    cli_caller_hurry(caller);
+    cli_caller_set_use(caller, RPC_USE_RENEWALS);
     for (uint64_t expires_at_ms = 0;;) {
         int64_t ttl_s = 0;
         enum cli_exit end = cli_lease_renew(caller, "lease keep-alive", order->number, &ttl_s);

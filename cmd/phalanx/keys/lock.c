@@ -191,6 +191,7 @@ static enum cli_exit queue_and_hold(struct place *place) {
 static enum cli_exit run_place(void *context, struct cli_caller *caller) {
     struct place *place = context;
     place->caller = caller;
+    cli_caller_set_use(caller, RPC_USE_WATCHES);
     place->keeper = cli_keeper_new(place->invocation, caller, true);
     enum cli_exit end = cli_keeper_lease(place->keeper, caller, &place->lease);
     (void)snprintf(place->key, sizeof place->key, "%.*s%" PRIx64, (int)place->prefix.len,
@@ -217,6 +218,7 @@ static enum cli_exit observe(void *context, struct cli_caller *caller) {
     struct place *place = context;
     int64_t printed = 0; /* the revision of what was printed last */
     place->caller = caller;
+    cli_caller_set_use(caller, RPC_USE_WATCHES);
     for (bool is_first = true;; is_first = false) {
         struct kv_response response;
         enum cli_exit end = read_queue(place, KV_SORT_ASCENDING, 1, 0, &response);

@@ -120,6 +120,7 @@ static enum cli_exit run_body(void *context, struct cli_caller *caller) {
     if (flags->wants_origin &&
         (watch->origin_caller = cli_caller_new_beside(caller, flags)) == NULL)
         return CLI_EXIT_USAGE;
+    cli_caller_set_use(caller, RPC_USE_WATCHES);
     enum cli_exit end = follow(watch, caller);
     cli_caller_free(watch->origin_caller);
     return end;

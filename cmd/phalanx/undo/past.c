@@ -122,7 +122,7 @@ static void watch(void *context, struct rpc_client *client, uint64_t timeout_ms,
         valueless = s->valueless;
         const struct rpc_watch_request request = {d->prefix, !d->is_one_key,
                                                   s->from > 1 ? s->from - early : 1,
-                                                  !d->wants_puts};
+                                                  .omits_puts = !d->wants_puts};
         if (d->restart)
             d->restart(d);
         compacted = rpc_client_history(client, &request, timeout_ms, take, s, ret_outcome);

@@ -1,5 +1,4 @@
 /* Channels and queues: calls that start, and completions that come back. */
-#include "os/clock.h"
 #include "resolver/resolver.h"
 #include "rpc/client/client_internal.h"
 #include "rpc/transport/channel.h"
@@ -18,10 +17,13 @@
 
 #define KEEPALIVE_MS 10000
 #define KEEPALIVE_TIMEOUT_MS 5000
+
+/* A watch has no deadline, so pings must find its dead connection quickly. */
 #define WATCH_PING_TIMEOUT_MS 4000
 
-/* A younger connection is kept after a failed call, which limits handshakes during an election. */
-#define RECONNECT_MS 1000
+/* A missed ping may mean that this host's link is slow. Later connections therefore get a fixed
+ * window, with which gRPC pings only while no data arrives. */
+static atomic_bool has_missed_ping;
 
 /* ---- Clients ------------------------------------------------------------------------------- */
 
@@ -30,8 +32,10 @@ static void open_channel(struct rpc_client *client) {
     const struct rpc__channel_config config = {
         .keepalive_ms = KEEPALIVE_MS,
         .keepalive_timeout_ms = KEEPALIVE_TIMEOUT_MS,
-        .ping_timeout_ms = client->has_watched ? WATCH_PING_TIMEOUT_MS : 0,
-        .has_fixed_window = client->has_missed_ping,
+        .ping_timeout_ms = client->use == RPC_USE_WATCHES ? WATCH_PING_TIMEOUT_MS : 0,
+        .has_fixed_window = client->use == RPC_USE_RENEWALS ||
+                            (client->owns_queue && atomic_load(&has_missed_ping)),
+        .is_patient = client->use != RPC_USE_PROBES,
         .receive_bytes_max = ANSWER_BYTES_MAX,
         .route = client->route[0] != '\0' ? client->route : NULL,
     };
@@ -39,30 +43,31 @@ static void open_channel(struct rpc_client *client) {
         grpc_channel_destroy(client->channel);
     client->lookup_version = resolver_refresh(client->address, 0);
     client->channel = rpc__channel_new(client->address, client->credentials, &config);
-    client->opened_at_ms = clock_ms();
 }
 
-void rpc__client_prepare_watch(struct rpc_client *client) {
-    if (client->has_watched)
+void rpc_client_set_use(struct rpc_client *client, enum rpc_client_use use) {
+    if (use == client->use)
         return;
-    client->has_watched = true;
+    client->use = use;
     open_channel(client);
 }
 
-/* A TCP load balancer keeps a connection open although its member is dead or partitioned. A missed
- * ping may also mean a slow link: with a fixed window, gRPC pings only while no data arrives. */
-void rpc__client_review(struct rpc_client *client, const struct rpc__call_end *end) {
+void rpc_client_supervise_watches(struct rpc_client *client, rpc_client_should_leave *should_leave,
+                                  void *context) {
+    client->should_leave = should_leave;
+    client->supervisor = context;
+}
+
+void rpc__client_review(const struct rpc__call_end *end) {
     static const char missed[] = "ping timeout";
-    if (end->code != GRPC_STATUS_UNAVAILABLE && end->code != GRPC_STATUS_DEADLINE_EXCEEDED)
-        return;
-    bool has_missed_ping = memmem(GRPC_SLICE_START_PTR(end->detail), GRPC_SLICE_LENGTH(end->detail),
-                                  missed, strlen(missed)) != NULL;
-    bool is_suspect =
-        client->member[0] == '\0' && clock_ms() >= client->opened_at_ms + RECONNECT_MS &&
-        grpc_channel_check_connectivity_state(client->channel, 0) == GRPC_CHANNEL_READY;
-    client->has_missed_ping |= has_missed_ping;
-    if (has_missed_ping || is_suspect)
-        open_channel(client);
+    if (end->code == GRPC_STATUS_UNAVAILABLE &&
+        memmem(GRPC_SLICE_START_PTR(end->detail), GRPC_SLICE_LENGTH(end->detail), missed,
+               strlen(missed)) != NULL)
+        atomic_store(&has_missed_ping, true);
+}
+
+bool rpc_client_accepts(const char *address) {
+    return rpc__address_is_valid(address);
 }
 
 enum status rpc_client_new_on(struct rpc_queue *queue, const char *address,
@@ -132,6 +137,10 @@ void rpc_client_set_route(struct rpc_client *client, const char *route) {
 
 bool rpc_client_is_connected(struct rpc_client *client) {
     return grpc_channel_check_connectivity_state(client->channel, 1) == GRPC_CHANNEL_READY;
+}
+
+bool rpc_client_is_still_connected(struct rpc_client *client) {
+    return grpc_channel_check_connectivity_state(client->channel, 0) == GRPC_CHANNEL_READY;
 }
 
 void rpc_client_set_token(struct rpc_client *client, const char *token) {

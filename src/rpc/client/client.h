@@ -32,6 +32,7 @@ struct rpc_call; /* server.h */
 
 /* `address` is host:port or [IPv6]:port. STATUS_INVALID: it is not. */
 MUST_USE enum status rpc_client_new(const char *address, struct rpc_client **ret_client);
+bool rpc_client_accepts(const char *address);
 /* After every call has come out of its queue. */
 void rpc_client_free(struct rpc_client *client);
 
@@ -44,14 +45,34 @@ void rpc_client_set_credentials(struct rpc_client *client, struct rpc_credential
  * address. Before the first call. */
 void rpc_client_set_route(struct rpc_client *client, const char *route);
 
+/* All uses but the first wait long for a connection, and do not soon redial after a failure: their
+ * owner replaces the client instead. */
+enum rpc_client_use {
+    RPC_USE_PROBES, /* as at first */
+    RPC_USE_REQUESTS,
+    RPC_USE_WATCHES,  /* and other requests. Otherwise the first watch replaces the connection */
+    RPC_USE_RENEWALS, /* and other small messages */
+};
+/* Before the first call. */
+void rpc_client_set_use(struct rpc_client *client, enum rpc_client_use use);
+
+/* Once a watch has begun, it asks this several times a second. True ends it with RPC_UNAVAILABLE. */
+typedef bool rpc_client_should_leave(void *context);
+void rpc_client_supervise_watches(struct rpc_client *client, rpc_client_should_leave *should_leave,
+                                  void *context);
+
 enum rpc_connection { RPC_CONNECTED, RPC_CONNECTING, RPC_DISCONNECTED };
 
-/* Begins to connect unless it has, and waits up to timeout_ms for success or failure. */
-enum rpc_connection rpc_client_await(struct rpc_client *client, uint64_t timeout_ms);
+/* Begins to connect unless it has, and waits up to timeout_ms for success or failure. With
+ * RPC_DISCONNECTED, `ret_outcome` says why. */
+enum rpc_connection rpc_client_await(struct rpc_client *client, uint64_t timeout_ms,
+                                     struct rpc_outcome *ret_outcome);
 
-/* Waits up to timeout_ms until a failed connection is there again: gRPC tries only while somebody
- * waits. True: it has come. False: not in time, or it was there already. */
-bool rpc_client_connects(struct rpc_client *client, uint64_t timeout_ms);
+/* Like rpc_client_is_connected(), but it never dials. */
+bool rpc_client_is_still_connected(struct rpc_client *client);
+
+/* Whether the server passes gRPC's health check. */
+bool rpc_client_is_serving(struct rpc_client *client, uint64_t timeout_ms);
 
 /* One KV request, waiting for its answer up to timeout_ms. On RPC_OK `ret_response` is filled (the
  * item of a get without its key) and valid until the next call on this client. */
@@ -158,9 +179,12 @@ void rpc_client_snapshot(struct rpc_client *client, uint64_t timeout_ms, kv_sink
  * to which all were told. They are borrowed for the call. */
 struct rpc_watch_request {
     struct bytes key;
-    bool is_prefix;  /* all that begin with `key` */
-    int64_t from;    /* the first revision; 0: the next one */
-    bool omits_puts; /* etcd's API only */
+    bool is_prefix; /* all that begin with `key` */
+    int64_t from;   /* the first revision; 0: the next one */
+    /* The rest is for etcd's API only. */
+    bool omits_puts;
+    bool needs_leader;      /* a member that has lost its leader for long ends the watch */
+    struct bytes extra_key; /* is watched too, with responses of its own; empty: none */
 };
 typedef enum status rpc_watch_sink(void *context, const struct kv_event *events, size_t count,
                                    int64_t revision);

@@ -12,6 +12,8 @@
 /* A call that failed may have been received, unless it was never sent. The core does not tell which
  * it was: so nothing is sent before there is a connection, and what fails until then is certain. */
 
+#define HEALTH_CHECK "/grpc.health.v1.Health/Check"
+
 /* Tag of a watched connection. */
 static char watch_tag;
 
@@ -29,6 +31,8 @@ wait_for_change(struct rpc_client *client, grpc_connectivity_state state, gpr_ti
     grpc_event event =
         grpc_completion_queue_next(completions, gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
     CHECK(event.tag == &watch_tag);
+    if (!event.success) /* on a busy host, the channel may not even have left its idle state */
+        return GRPC_CHANNEL_CONNECTING;
     return grpc_channel_check_connectivity_state(client->channel, 0);
 }
 
@@ -37,15 +41,14 @@ static void wait_for_completion(struct rpc_client *client, struct rpc_completion
     while (rpc_queue_next(client->queue, UINT64_MAX, ret_completion) != STATUS_OK)
         continue;
     CHECK(ret_completion->tag == client);
-    rpc__client_review(client, &client->queue->finished->end);
+    rpc__client_review(&client->queue->finished->end);
 }
 
 /* Why a connection failed is told only to calls. So make one that asks for nothing: it fails at
  * once, and should it get through after all, no harm is done. */
 static void explain(struct rpc_client *client, struct rpc_outcome *ret_outcome) {
     struct rpc_completion completion = {0};
-    if (rpc_client_start_method(client, "/grpc.health.v1.Health/Check", bytes_of("", 0), 100,
-                                client) == STATUS_OK)
+    if (rpc_client_start_method(client, HEALTH_CHECK, bytes_of("", 0), 100, client) == STATUS_OK)
         wait_for_completion(client, &completion);
     /* Its last words are what the system said, such as "Connection refused". */
     const char *last = strrchr(completion.outcome.detail, ':');
@@ -55,11 +58,10 @@ static void explain(struct rpc_client *client, struct rpc_outcome *ret_outcome) 
         snprintf(ret_outcome->detail, sizeof ret_outcome->detail, "cannot connect%s", last);
 }
 
-/* Connect: the state that this ends in, or that it has at the deadline. With `is_patient`, failures
- * do not end it. GRPC_CHANNEL_IDLE: the server hung up at once. To go on then would be to connect
+/* Connect: the state that this ends in, or that it has at the deadline.
+ * GRPC_CHANNEL_IDLE: the server hung up at once. To go on then would be to connect
  * again and again without a pause. */
-static grpc_connectivity_state connect_until(struct rpc_client *client, gpr_timespec deadline,
-                                             bool is_patient) {
+static grpc_connectivity_state connect_until(struct rpc_client *client, gpr_timespec deadline) {
     if (client->route[0] == '\0' &&
         grpc_channel_check_connectivity_state(client->channel, 0) != GRPC_CHANNEL_READY)
         (void)resolver_refresh(client->address, left_until(deadline)); /* the next line uses it */
@@ -67,39 +69,33 @@ static grpc_connectivity_state connect_until(struct rpc_client *client, gpr_time
     grpc_connectivity_state state = grpc_channel_check_connectivity_state(client->channel, 1);
     if (state == GRPC_CHANNEL_IDLE)
         state = wait_for_change(client, state, deadline);
-    while ((state == GRPC_CHANNEL_CONNECTING ||
-            (is_patient && state == GRPC_CHANNEL_TRANSIENT_FAILURE)) &&
+    while (state == GRPC_CHANNEL_CONNECTING &&
            gpr_time_cmp(gpr_now(GPR_CLOCK_MONOTONIC), deadline) < 0)
         state = wait_for_change(client, state, deadline);
     return state;
 }
 
-bool rpc__client_connect(struct rpc_client *client, gpr_timespec deadline,
-                         struct rpc_outcome *ret_outcome) {
+enum rpc_connection rpc_client_await(struct rpc_client *client, uint64_t timeout_ms,
+                                     struct rpc_outcome *ret_outcome) {
     CHECK(client->owns_queue);
-    grpc_connectivity_state state = connect_until(client, deadline, false);
-    if (state == GRPC_CHANNEL_CONNECTING)
-        rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "the connection timed out");
-    else if (state == GRPC_CHANNEL_IDLE)
-        rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "the server closed the connection");
-    else if (state != GRPC_CHANNEL_READY)
-        explain(client, ret_outcome);
-    return state == GRPC_CHANNEL_READY;
-}
-
-enum rpc_connection rpc_client_await(struct rpc_client *client, uint64_t timeout_ms) {
-    CHECK(client->owns_queue);
-    grpc_connectivity_state state = connect_until(client, rpc__deadline_after(timeout_ms), false);
+    grpc_connectivity_state state = connect_until(client, rpc__deadline_after(timeout_ms));
     if (state == GRPC_CHANNEL_READY)
         return RPC_CONNECTED;
-    return state == GRPC_CHANNEL_CONNECTING ? RPC_CONNECTING : RPC_DISCONNECTED;
+    if (state == GRPC_CHANNEL_CONNECTING)
+        return RPC_CONNECTING;
+    if (state == GRPC_CHANNEL_IDLE)
+        rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "the server closed the connection");
+    else
+        explain(client, ret_outcome);
+    return RPC_DISCONNECTED;
 }
 
-bool rpc_client_connects(struct rpc_client *client, uint64_t timeout_ms) {
-    CHECK(client->owns_queue);
-    if (grpc_channel_check_connectivity_state(client->channel, 0) == GRPC_CHANNEL_READY)
-        return false;
-    return connect_until(client, rpc__deadline_after(timeout_ms), true) == GRPC_CHANNEL_READY;
+bool rpc__client_connect(struct rpc_client *client, gpr_timespec deadline,
+                         struct rpc_outcome *ret_outcome) {
+    enum rpc_connection connection = rpc_client_await(client, left_until(deadline), ret_outcome);
+    if (connection == RPC_CONNECTING)
+        rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "the connection timed out");
+    return connection == RPC_CONNECTED;
 }
 
 /* ---- Calls --------------------------------------------------------------------------------- */
@@ -149,6 +145,14 @@ static bool ask(struct rpc_client *client, const char *method, grpc_slice body, 
     *ret_outcome = completion.outcome;
     *ret_body = completion.body;
     return completion.outcome.code == RPC_OK;
+}
+
+bool rpc_client_is_serving(struct rpc_client *client, uint64_t timeout_ms) {
+    static const uint8_t serving[] = {0x08, 0x01}; /* field 1, SERVING */
+    struct rpc_outcome outcome;
+    struct bytes body;
+    return ask(client, HEALTH_CHECK, grpc_empty_slice(), timeout_ms, &outcome, &body) &&
+           bytes_equal(body, bytes_of(serving, sizeof serving));
 }
 
 void rpc_client_etcd(struct rpc_client *client, const struct kv_request *request,

@@ -47,19 +47,16 @@ struct rpc_client {
     uint64_t generation;     /* the credentials' generation when the channel was created */
     uint64_t lookup_version; /* likewise, of the address */
     grpc_channel *channel;
-    uint64_t opened_at_ms; /* when the channel was created */
-    bool has_watched;
-    bool has_missed_ping;
-    grpc_slice token; /* the login token; empty: none */
-    char member[17];  /* the value of RPC__MEMBER; empty: none */
+    enum rpc_client_use use;
+    rpc_client_should_leave *should_leave; /* NULL: never */
+    void *supervisor;                      /* its context */
+    grpc_slice token;                      /* the login token; empty: none */
+    char member[17];                       /* the value of RPC__MEMBER; empty: none */
     struct rpc__attempts underway;
 };
 
-/* A watch has no deadline, so from now on pings must find a dead connection quickly. */
-void rpc__client_prepare_watch(struct rpc_client *client);
-
-/* After a blocking call: replaces the connection if a new one may do better. */
-void rpc__client_review(struct rpc_client *client, const struct rpc__call_end *end);
+/* After a blocking call: notes a missed ping for later connections. */
+void rpc__client_review(const struct rpc__call_end *end);
 
 /* Writes the metadata that every call of this client carries (the login token), and returns the
  * number of entries, 0 or 1. The metadata borrows from the client. */

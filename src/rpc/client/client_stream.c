@@ -21,10 +21,12 @@ struct transfer {
     taker *take;
     enum status (*idle)(struct transfer *t); /* while no message comes; likewise. NULL: nothing */
     grpc_call *call;
-    grpc_slice second; /* a static request that follows the first; empty: none */
+    grpc_slice second; /* a borrowed request that follows the first; empty: none */
     struct rpc__call_end end;
     grpc_byte_buffer *message; /* the newest received; NULL: the stream has ended */
     bool is_resumable;         /* a watch, which its caller continues on a new connection */
+    bool needs_leader;
+    bool is_cancelled;
     bool is_sending;
     bool is_receiving; /* a message is asked for */
     bool has_status;   /* the call has ended and its status is known */
@@ -46,10 +48,14 @@ static void send_request(struct transfer *t, grpc_slice body) {
 }
 
 static void start_call(struct transfer *t, grpc_slice body) {
-    grpc_metadata metadata;
+    grpc_metadata metadata[2];
+    size_t count = rpc__client_metadata(t->client, metadata);
+    if (t->needs_leader)
+        metadata[count++] = (grpc_metadata){.key = grpc_slice_from_static_string("hasleader"),
+                                            .value = grpc_slice_from_static_string("true")};
     grpc_op ops[3] = {{.op = GRPC_OP_SEND_INITIAL_METADATA}};
-    ops[0].data.send_initial_metadata.count = rpc__client_metadata(t->client, &metadata);
-    ops[0].data.send_initial_metadata.metadata = &metadata;
+    ops[0].data.send_initial_metadata.count = count;
+    ops[0].data.send_initial_metadata.metadata = metadata;
     ops[1] = rpc__await_opening(&t->end);
     ops[2] = rpc__await_end(&t->end);
     CHECK(grpc_call_start_batch(t->call, ops, 3, &status_tag, NULL) == GRPC_CALL_OK);
@@ -87,7 +93,17 @@ static bool wait_for_batch(struct transfer *t, gpr_timespec deadline) {
 }
 
 static void cancel(struct transfer *t, grpc_status_code code, const char *detail) {
+    t->is_cancelled = true;
     (void)grpc_call_cancel_with_status(t->call, code, detail, NULL);
+}
+
+/* Ends a watch that should continue on another connection. */
+static void supervise(struct transfer *t, bool has_begun) {
+    const struct rpc_client *client = t->client;
+    if (client->generation != rpc__credentials_generation(client->credentials))
+        cancel(t, GRPC_STATUS_UNAVAILABLE, "reconnecting with the renewed certificate");
+    else if (has_begun && client->should_leave != NULL && client->should_leave(client->supervisor))
+        cancel(t, GRPC_STATUS_UNAVAILABLE, "moving to another server");
 }
 
 /* UINT64_MAX: it takes as long as it takes. */
@@ -97,9 +113,8 @@ static void wait_for_message(struct transfer *t, uint64_t timeout_ms) {
     gpr_timespec never = gpr_inf_future(GPR_CLOCK_MONOTONIC);
     gpr_timespec deadline = rpc__deadline_after(is_idle ? IDLE_MS : timeout_ms);
     while (t->is_receiving) {
-        if (t->is_resumable &&
-            t->client->generation != rpc__credentials_generation(t->client->credentials))
-            cancel(t, GRPC_STATUS_UNAVAILABLE, "reconnecting with the renewed certificate");
+        if (t->is_resumable && !t->is_cancelled)
+            supervise(t, is_idle);
         if (wait_for_batch(t, deadline))
             continue;
         enum status status = !is_idle ? STATUS_TIMEOUT : t->idle ? t->idle(t) : STATUS_OK;
@@ -146,7 +161,7 @@ static void run(struct transfer *t, grpc_slice body, uint64_t first_ms, uint64_t
 static void call(struct rpc_client *client, const char *method, grpc_slice body, struct transfer *t,
                  uint64_t first_ms, uint64_t next_ms, struct rpc_outcome *ret_outcome) {
     if (t->is_resumable)
-        rpc__client_prepare_watch(client);
+        rpc_client_set_use(client, RPC_USE_WATCHES);
     if (!rpc__client_connect(client, rpc__deadline_after(first_ms), ret_outcome)) {
         grpc_slice_unref(body);
         return;
@@ -163,7 +178,7 @@ static void call(struct rpc_client *client, const char *method, grpc_slice body,
     rpc__outcome_fill(&t->end, ret_outcome);
     grpc_slice_unref(body);
     grpc_call_unref(t->call);
-    rpc__client_review(client, &t->end);
+    rpc__client_review(&t->end);
     rpc__call_end_close(&t->end);
 }
 
@@ -259,6 +274,13 @@ static enum status tell_idle(struct transfer *t) {
     return watch->sink(watch->context, NULL, 0, 0);
 }
 
+static grpc_slice encode_second(const struct rpc_watch_request *request, bool is_of_history) {
+    const struct rpc_watch_request extra = {request->extra_key, .from = request->from};
+    if (is_of_history)
+        return rpc__etcd_encode_progress_request();
+    return extra.key.len > 0 ? rpc__etcd_encode_watch(&extra, false) : grpc_empty_slice();
+}
+
 static int64_t watch_etcd(struct rpc_client *client, const struct rpc_watch_request *request,
                           bool is_of_history, uint64_t timeout_ms, rpc_watch_sink *sink,
                           void *context, struct rpc_outcome *ret_outcome) {
@@ -268,10 +290,11 @@ static int64_t watch_etcd(struct rpc_client *client, const struct rpc_watch_requ
                                .context = context,
                                .outcome = &cancelled};
     watch.transfer.is_resumable = !is_of_history;
-    if (is_of_history)
-        watch.transfer.second = rpc__etcd_encode_progress_request();
+    watch.transfer.needs_leader = request->needs_leader;
+    const grpc_slice second = watch.transfer.second = encode_second(request, is_of_history);
     call(client, "/etcdserverpb.Watch/Watch", rpc__etcd_encode_watch(request, is_of_history),
          &watch.transfer, timeout_ms, UINT64_MAX, ret_outcome);
+    grpc_slice_unref(second);
     if (watch.is_cancelled)
         *ret_outcome = cancelled;
     else if (watch.has_progress)

@@ -69,6 +69,8 @@ static void target_of_ips(const struct resolver_result *found, uint16_t port, ch
 /* The initial value of gRPC's own estimate of the flow-control window. */
 #define WINDOW_BYTES (4 * MIB)
 
+#define PATIENT_MS 20000
+
 static grpc_arg text_arg(const char *key, const char *text) {
     return (grpc_arg){.type = GRPC_ARG_STRING, .key = (char *)key, .value.string = (char *)text};
 }
@@ -98,11 +100,12 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
     CHECK(rpc__address_is_valid(address));
     grpc_arg args[] = {
         /* Short backoffs reconnect quickly after an outage. gRPC adds up to 20 % of jitter. */
-        rpc__integer_arg("grpc.initial_reconnect_backoff_ms", 100),
-        rpc__integer_arg(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 400),
+        rpc__integer_arg("grpc.initial_reconnect_backoff_ms",
+                         config->is_patient ? PATIENT_MS : 100),
+        rpc__integer_arg(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, config->is_patient ? PATIENT_MS : 400),
         /* Despite its name, how long one attempt to connect may take: two round trips around the
          * world, and one lost packet. */
-        rpc__integer_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 2000),
+        rpc__integer_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, config->is_patient ? PATIENT_MS : 2000),
         rpc__integer_arg(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1000),
         /* Without keepalives, a connection to a dead host stays open for many minutes. */
         rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIME_MS, (int)config->keepalive_ms),

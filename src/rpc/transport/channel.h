@@ -19,6 +19,9 @@ struct rpc__channel_config {
     /* Spares the pings by which gRPC sizes the window, and the wakeups that they cause. The
      * connection's window then stays at 64 KiB, so a larger message takes further round trips. */
     bool has_fixed_window;
+    /* Waits 20 s for a connection instead of 2 s, and leaves redialing to its owner. A busy server
+     * queues TLS handshakes, and a client that gives up only adds another one. */
+    bool is_patient;
     bool is_bulk; /* asks the server for a large window: see protocol.h */
     /* ip:port to connect to, in place of resolving the address; NULL: none. TLS and the server
      * still get the address. */
@@ -32,7 +35,7 @@ bool rpc__address_is_valid(const char *address);
 bool rpc__address_is_resolved(const char *address);
 
 /* One TCP connection of its own to a valid address. Connects when first used, and after a failure
- * again within 0.5 s. Never fails. The channel keeps the IP addresses that the resolver knows now.
+ * again within 0.5 s, unless it is patient. Never fails. The channel keeps the IP addresses that the resolver knows now.
  * If there are none, a unary call fails with RPC__LOOKUP_FAILED, and a stream may hang. */
 grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *credentials,
                                const struct rpc__channel_config *config);

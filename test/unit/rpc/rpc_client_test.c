@@ -219,10 +219,14 @@ static void a_connection_that_failed_comes_about_while_somebody_waits(void **sta
     rpc_server_free(f->server);
     f->server = NULL;
     assert_int_equal(ask(f, KV_GET, 1000, &response).code, RPC_UNAVAILABLE);
-    assert_false(rpc_client_connects(f->client, 50));
+    struct rpc_outcome outcome;
+    assert_int_equal(rpc_client_await(f->client, 60000, &outcome), RPC_DISCONNECTED);
+    assert_true(outcome.is_not_applied);
+    assert_false(rpc_client_is_still_connected(f->client));
     serve(f, address);
-    assert_true(rpc_client_connects(f->client, 60000));
-    assert_false(rpc_client_connects(f->client, 60000)); /* it is there already */
+    for (int i = 0; i < 6000 && rpc_client_await(f->client, 10, &outcome) != RPC_CONNECTED; i++)
+        usleep(10000);
+    assert_true(rpc_client_is_still_connected(f->client));
     assert_int_equal(ask(f, KV_GET, 60000, &response).code, RPC_OK);
 }
 

@@ -1,0 +1,36 @@
+#include "phalanx/client/backoff.h"
+
+#include "base/bytes.h"
+#include "base/check.h"
+
+#include <sys/random.h>
+
+#define RETRY_MS_MIN 100
+#define RETRY_MS_MAX 5000
+
+/* Retries stay this frequent for as long as a failover can last, because leases are at stake. */
+#define FAILOVER_RETRY_MS 1000
+#define FAILOVER_MS 8000
+
+#define REPLACE_MS_MIN 3000
+#define REPLACE_MS_MAX 60000
+
+uint64_t cli_random_below(uint64_t bound) {
+    uint64_t number = 0;
+    CHECK(getrandom(&number, sizeof number, 0) == sizeof number);
+    return number % bound;
+}
+
+uint64_t cli_jitter_ms(uint64_t longest_ms) {
+    return longest_ms - cli_random_below(longest_ms / 2 + 1);
+}
+
+uint64_t cli_backoff_retry_ms(uint64_t outage_ms) {
+    if (outage_ms < FAILOVER_MS)
+        return cli_jitter_ms(least(RETRY_MS_MIN + outage_ms, FAILOVER_RETRY_MS));
+    return cli_jitter_ms(least(FAILOVER_RETRY_MS * outage_ms / FAILOVER_MS, RETRY_MS_MAX));
+}
+
+uint64_t cli_backoff_replace_ms(uint64_t outage_ms) {
+    return cli_jitter_ms(least(REPLACE_MS_MIN + 2 * outage_ms, REPLACE_MS_MAX));
+}

@@ -1,0 +1,427 @@
+#include "phalanx/client/pool.h"
+
+#include "os/clock.h"
+#include "phalanx/client/backoff.h"
+#include "resolver/resolver.h"
+
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+
+/* Five nodes serve without two of them, so one of any three works. Further connections probably
+ * only add load, and wait for the backoff. Beyond the maximum, the oldest is closed. */
+#define PROMPT_CONNECTIONS 3
+#define CONNECTIONS_MAX 6
+
+/* How long a dial may take before the next route is dialed beside it (RFC 8305). A new command gives
+ * the routes of its first name less time, so that a nearby node wins. */
+#define STAGGER_MS UINT64_C(500)
+#define FIRST_STAGGER_MS UINT64_C(200)
+
+/* One pass over the dials in progress takes this long. gRPC can wait for only one at a time. */
+#define PASS_MS 40
+
+/* At most this long after it has left its first address, a command tries it again. */
+#define RETURN_MS 20000
+#define RETURN_CHECK_MS 1000
+
+enum state { CLOSED, RESOLVING, CONNECTING, CONNECTED, FAILED };
+
+struct connection {
+    enum state state;
+    struct cli_route route;
+    struct rpc_client *client; /* NULL before CONNECTING */
+    uint64_t dialed_at_ms;
+    uint64_t replace_at_ms;
+    uint64_t retry_at_ms; /* if its last attempt has failed */
+};
+
+struct cli_pool {
+    struct cli_routes routes;
+    struct rpc_credentials *credentials;
+    enum rpc_client_use use;
+    struct connection connections[CONNECTIONS_MAX];
+    struct connection *current; /* NULL: none is chosen */
+    struct cli_route reported;
+    bool has_connected;
+    uint64_t timeout_ms;
+    uint64_t outage_at_ms; /* 0: the last request has succeeded */
+    uint64_t return_at_ms;
+    unsigned seen_outages;
+};
+
+/* The outages that this process's renewals have come through. A watch sends no requests, so it
+ * learns from this, sooner than from its pings, that its server may be gone. */
+static atomic_uint renewal_outages;
+
+static const struct connection *end_of(const struct cli_pool *pool) {
+    return pool->connections + CONNECTIONS_MAX;
+}
+
+static bool keeps_running(const struct cli_pool *pool) {
+    return pool->use == RPC_USE_WATCHES || pool->use == RPC_USE_RENEWALS;
+}
+
+static bool is_dialing(const struct connection *c) {
+    return c->state == RESOLVING || c->state == CONNECTING;
+}
+
+static uint64_t outage_ms(const struct cli_pool *pool) {
+    return pool->outage_at_ms != 0 ? clock_ms() - pool->outage_at_ms : 0;
+}
+
+/* A command that exits at its timeout gets several attempts within it. */
+static uint64_t retry_ms(const struct cli_pool *pool) {
+    return least(cli_backoff_retry_ms(outage_ms(pool)),
+                 keeps_running(pool) ? pool->timeout_ms : pool->timeout_ms / 8);
+}
+
+struct census {
+    size_t open_count;
+    size_t dialing_count;
+    const struct connection *newest; /* NULL: none is open */
+};
+
+static struct census take_census(const struct cli_pool *pool) {
+    struct census census = {0};
+    for (const struct connection *c = pool->connections; c < end_of(pool); c++) {
+        if (c->state == CLOSED)
+            continue;
+        census.open_count++;
+        if (is_dialing(c))
+            census.dialing_count++;
+        if (census.newest == NULL || c->dialed_at_ms >= census.newest->dialed_at_ms)
+            census.newest = c;
+    }
+    return census;
+}
+
+/* ---- One connection -------------------------------------------------------------------------- */
+
+/* A probe dials each route only once. */
+static void allow_redial(struct cli_pool *pool, const struct connection *c, uint64_t at_ms) {
+    if (pool->use == RPC_USE_PROBES)
+        at_ms = UINT64_MAX;
+    cli_routes_note(&pool->routes, &(struct cli_dial){c->route, c->dialed_at_ms, at_ms});
+}
+
+static void disconnect(struct cli_pool *pool, struct connection *c) {
+    if (c->state == CLOSED)
+        return;
+    allow_redial(pool, c, c->dialed_at_ms + retry_ms(pool));
+    rpc_client_free(c->client);
+    *c = (struct connection){.state = CLOSED};
+    if (pool->current == c)
+        pool->current = NULL;
+}
+
+static struct connection *dial(struct cli_pool *pool, const struct cli_route *route) {
+    struct connection *oldest = pool->connections;
+    for (struct connection *c = pool->connections; c < end_of(pool); c++)
+        if (c->dialed_at_ms < oldest->dialed_at_ms)
+            oldest = c;
+    disconnect(pool, oldest);
+    *oldest = (struct connection){RESOLVING, *route, .dialed_at_ms = clock_ms()};
+    oldest->replace_at_ms = oldest->dialed_at_ms + cli_backoff_replace_ms(outage_ms(pool));
+    allow_redial(pool, oldest, oldest->replace_at_ms);
+    return oldest;
+}
+
+static rpc_client_should_leave should_leave;
+
+/* Once a name is resolved, its routes are dialed in its place. The client explains a failure. */
+static void resolve(struct cli_pool *pool, struct connection *c, uint64_t wait_ms) {
+    if (c->route.ip[0] == '\0' && resolver_is_name(c->route.address)) {
+        struct cli_lookup lookup;
+        if (resolver_refresh(c->route.address, wait_ms) == 0)
+            return;
+        cli_look_up(c->route.address, &lookup);
+        if (lookup.count > 0) {
+            disconnect(pool, c);
+            return;
+        }
+    }
+    CHECK(rpc_client_new(c->route.address, &c->client) == STATUS_OK);
+    rpc_client_set_use(c->client, pool->use);
+    rpc_client_supervise_watches(c->client, should_leave, pool);
+    if (c->route.ip[0] != '\0')
+        rpc_client_set_route(c->client, c->route.ip);
+    rpc_client_set_credentials(c->client, pool->credentials);
+    c->state = CONNECTING;
+}
+
+/* Waits for a dial. False: it has failed, and the connection is closed. */
+static bool advance(struct cli_pool *pool, struct connection *c, uint64_t wait_ms,
+                    struct rpc_outcome *ret_outcome) {
+    if (c->state == RESOLVING)
+        resolve(pool, c, wait_ms);
+    if (c->state != CONNECTING)
+        return true;
+    enum rpc_connection connection = rpc_client_await(c->client, wait_ms, ret_outcome);
+    if (connection == RPC_CONNECTED)
+        c->state = CONNECTED;
+    else if (connection == RPC_DISCONNECTED)
+        disconnect(pool, c);
+    return connection != RPC_DISCONNECTED;
+}
+
+/* ---- Returning to the first address ---------------------------------------------------------- */
+
+/* Outside an outage, only a connection to the first address is open beside the current one. */
+static struct connection *find_or_dial_first(struct cli_pool *pool) {
+    struct cli_route route;
+    for (struct connection *c = pool->connections; c < end_of(pool); c++)
+        if (c->state != CLOSED && c != pool->current)
+            return c;
+    cli_routes_reset(&pool->routes);
+    CHECK(cli_routes_next(&pool->routes, clock_ms(), true, &route));
+    return dial(pool, &route);
+}
+
+/* True: another connection is current now. The dial spans several calls, so it delays no request. */
+static bool return_to_first(struct cli_pool *pool) {
+    struct rpc_outcome ignored;
+    if (!keeps_running(pool) || clock_ms() < pool->return_at_ms)
+        return false;
+    struct connection *before = pool->current;
+    if (!cli_routes_is_first(&pool->routes, &before->route)) {
+        struct connection *first = find_or_dial_first(pool);
+        if (advance(pool, first, 0, &ignored) && is_dialing(first))
+            return false;
+        if (first->state != CLOSED && rpc_client_is_serving(first->client, RETURN_CHECK_MS)) {
+            first->state = CONNECTED;
+            pool->current = first;
+        } else {
+            disconnect(pool, first);
+        }
+    }
+    pool->return_at_ms = clock_ms() + cli_jitter_ms(RETURN_MS);
+    return pool->current != before;
+}
+
+/* A watch that has begun is a success, although its attempt goes on. */
+static bool should_leave(void *context) {
+    struct cli_pool *pool = context;
+    cli_pool_succeed(pool);
+    return pool->seen_outages != atomic_load(&renewal_outages) || return_to_first(pool);
+}
+
+/* ---- Connecting ------------------------------------------------------------------------------ */
+
+static uint64_t next_dial_at_ms(const struct cli_pool *pool, const struct cli_route *route) {
+    const struct census census = take_census(pool);
+    const struct connection *newest = census.newest;
+    if (newest == NULL)
+        return 0;
+    if (!pool->has_connected && route->index == 0 && census.open_count < CONNECTIONS_MAX)
+        return newest->dialed_at_ms + least(FIRST_STAGGER_MS, pool->timeout_ms / 10);
+    if (census.open_count < PROMPT_CONNECTIONS)
+        return is_dialing(newest) ? newest->dialed_at_ms + least(STAGGER_MS, pool->timeout_ms / 5)
+                                  : 0;
+    if (keeps_running(pool))
+        return newest->replace_at_ms;
+    return least(newest->replace_at_ms, newest->dialed_at_ms + pool->timeout_ms / 10);
+}
+
+static void dial_if_due(struct cli_pool *pool) {
+    struct cli_route route;
+    if (cli_routes_next(&pool->routes, clock_ms(), pool->has_connected, &route) &&
+        clock_ms() >= next_dial_at_ms(pool, &route))
+        (void)dial(pool, &route);
+}
+
+/* The failed connection whose turn it is; NULL: none. It may hang, so a young dial goes first. */
+static struct connection *find_retry(struct cli_pool *pool) {
+    struct connection *next = NULL;
+    for (struct connection *c = pool->connections; c < end_of(pool); c++) {
+        if (is_dialing(c) && clock_ms() < c->dialed_at_ms + 2 * STAGGER_MS)
+            return NULL;
+        if (c->state == FAILED && (next == NULL || c->retry_at_ms < next->retry_at_ms))
+            next = c;
+    }
+    return next != NULL && clock_ms() >= next->retry_at_ms ? next : NULL;
+}
+
+/* Closes what the connection replaces, and the dials that it has beaten. */
+static void close_rivals(struct cli_pool *pool, const struct connection *winner) {
+    for (struct connection *c = pool->connections; c < end_of(pool); c++)
+        if (c != winner && (cli_route_is_same(&c->route, &winner->route) ||
+                            (is_dialing(c) && keeps_running(pool))))
+            disconnect(pool, c);
+}
+
+/* Gives each dial `wait_ms`, until one ends. */
+static enum rpc_connection advance_all(struct cli_pool *pool, uint64_t wait_ms,
+                                       struct rpc_outcome *ret_outcome) {
+    for (struct connection *c = pool->connections; c < end_of(pool); c++) {
+        const struct cli_route route = c->route;
+        if (c->state == FAILED && !rpc_client_is_still_connected(c->client))
+            disconnect(pool, c);
+        if (!advance(pool, c, wait_ms, ret_outcome)) {
+            pool->reported = route;
+            return RPC_DISCONNECTED;
+        }
+        if (c->state == CONNECTED) {
+            close_rivals(pool, c);
+            pool->current = c;
+            return RPC_CONNECTED;
+        }
+    }
+    return RPC_CONNECTING;
+}
+
+static enum rpc_connection take_step(struct cli_pool *pool, struct rpc_outcome *ret_outcome) {
+    enum rpc_connection connection = advance_all(pool, 0, ret_outcome);
+    if (connection != RPC_CONNECTING)
+        return connection;
+    dial_if_due(pool);
+    pool->current = find_retry(pool);
+    if (pool->current != NULL)
+        return RPC_CONNECTED;
+    size_t dialing_count = take_census(pool).dialing_count;
+    if (dialing_count > 0)
+        return advance_all(pool, PASS_MS / dialing_count, ret_outcome);
+    (void)poll(NULL, 0, PASS_MS);
+    return RPC_CONNECTING;
+}
+
+static void note_outage(struct cli_pool *pool) {
+    if (pool->outage_at_ms == 0)
+        pool->outage_at_ms = clock_ms();
+}
+
+enum rpc_connection cli_pool_connect(struct cli_pool *pool, uint64_t until_ms, uint64_t timeout_ms,
+                                     struct rpc_outcome *ret_outcome) {
+    pool->timeout_ms = timeout_ms;
+    pool->seen_outages = atomic_load(&renewal_outages);
+    if (pool->current != NULL && !rpc_client_is_still_connected(pool->current->client)) {
+        disconnect(pool, pool->current);
+        cli_routes_reset(&pool->routes);
+    }
+    if (pool->current != NULL)
+        (void)return_to_first(pool);
+    while (pool->current == NULL) {
+        note_outage(pool);
+        if (clock_ms() >= until_ms)
+            return RPC_CONNECTING;
+        if (take_step(pool, ret_outcome) == RPC_DISCONNECTED)
+            return RPC_DISCONNECTED;
+    }
+    pool->has_connected = true;
+    pool->reported = pool->current->route;
+    pool->current->state = CONNECTED;
+    pool->current->retry_at_ms = clock_ms() + retry_ms(pool);
+    return RPC_CONNECTED;
+}
+
+/* ---- Results --------------------------------------------------------------------------------- */
+
+void cli_pool_succeed(struct cli_pool *pool) {
+    bool may_return = keeps_running(pool) && take_census(pool).open_count > 1 &&
+                      !cli_routes_is_first(&pool->routes, &pool->current->route);
+    for (struct connection *c = pool->connections; c < end_of(pool); c++) {
+        if (c == pool->current)
+            continue;
+        if (c->state == FAILED && pool->outage_at_ms != 0 && pool->use == RPC_USE_RENEWALS)
+            atomic_fetch_add(&renewal_outages, 1);
+        if (!may_return || c->route.index != 0 || c->state == CONNECTED)
+            disconnect(pool, c);
+    }
+    if (pool->outage_at_ms != 0)
+        pool->return_at_ms = clock_ms() + cli_jitter_ms(RETURN_MS);
+    pool->outage_at_ms = 0;
+    cli_routes_reset(&pool->routes);
+}
+
+/* A TCP load balancer keeps a connection open although its member is dead or partitioned. So a
+ * second connection to the same address may do better. */
+void cli_pool_fail(struct cli_pool *pool, enum rpc_code code) {
+    struct connection *c = pool->current;
+    bool may_be_stuck = code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED;
+    note_outage(pool);
+    allow_redial(pool, c, may_be_stuck ? c->replace_at_ms : UINT64_MAX);
+    c->state = FAILED;
+    pool->current = NULL;
+}
+
+bool cli_pool_has_untried(const struct cli_pool *pool) {
+    return take_census(pool).dialing_count > 0 || cli_routes_has_untried(&pool->routes);
+}
+
+void cli_pool_start_over(struct cli_pool *pool) {
+    if (pool->current == NULL && !cli_pool_has_untried(pool))
+        cli_routes_reset(&pool->routes);
+}
+
+bool cli_pool_skip(struct cli_pool *pool) {
+    if (pool->current == NULL)
+        return false;
+    disconnect(pool, pool->current);
+    return cli_pool_has_untried(pool);
+}
+
+/* ---- The pool -------------------------------------------------------------------------------- */
+
+struct cli_pool *cli_pool_new(char (*addresses)[ADDRESS_BYTES_MAX], size_t count,
+                              struct rpc_credentials *credentials, enum rpc_client_use use) {
+    struct cli_pool *pool = calloc(1, sizeof *pool);
+    CHECK(pool != NULL);
+    pool->routes.addresses = addresses;
+    pool->routes.count = count;
+    pool->credentials = credentials;
+    pool->use = use;
+    return pool;
+}
+
+void cli_pool_free(struct cli_pool *pool) {
+    for (size_t i = 0; pool != NULL && i < CONNECTIONS_MAX; i++)
+        rpc_client_free(pool->connections[i].client);
+    free(pool);
+}
+
+void cli_pool_set_use(struct cli_pool *pool, enum rpc_client_use use) {
+    pool->use = use;
+}
+
+void cli_pool_prefer(struct cli_pool *pool, const struct cli_route *route) {
+    if (!pool->routes.is_pinned)
+        pool->routes.preferred = *route;
+}
+
+void cli_pool_pin(struct cli_pool *pool, const struct cli_route *route) {
+    pool->routes.preferred = *route;
+    pool->routes.is_pinned = true;
+}
+
+struct rpc_client *cli_pool_client(const struct cli_pool *pool) {
+    return pool->current->client;
+}
+
+const struct cli_route *cli_pool_route(const struct cli_pool *pool) {
+    return &pool->reported;
+}
+
+bool cli_pool_is_dialing(const struct cli_pool *pool, size_t index,
+                         struct rpc_outcome *ret_outcome) {
+    static const struct rpc_outcome resolving = {
+        .code = RPC_UNAVAILABLE,
+        .is_not_applied = true,
+        .detail = "cannot connect: DNS look-up failed (No response from the DNS servers yet)"};
+    static const struct rpc_outcome connecting = {
+        .code = RPC_UNAVAILABLE,
+        .is_not_applied = true,
+        .detail = "cannot connect: the connection timed out: the host is down or overloaded, or a "
+                  "firewall drops the packets"};
+    for (const struct connection *c = pool->connections; c < end_of(pool); c++)
+        if (is_dialing(c) && c->route.index == index) {
+            *ret_outcome = c->state == RESOLVING ? resolving : connecting;
+            return true;
+        }
+    return false;
+}
+
+bool cli_pool_has_several(const struct cli_pool *pool) {
+    return pool->routes.count > 1 || pool->reported.index != 0 ||
+           (keeps_running(pool) && take_census(pool).open_count > 1) ||
+           (!pool->routes.is_pinned && cli_name_has_several_hosts(pool->routes.addresses[0]));
+}
