@@ -4,7 +4,8 @@
 
 struct wait {
     struct rpc_watch_request request;
-    uint64_t until_ms;
+    cli_is_due *is_due;
+    void *context;
     bool has_begun; /* a server has answered */
 };
 
@@ -14,7 +15,7 @@ static enum status stop_at_change(void *context, const struct kv_event *events, 
     (void)events;
     (void)revision;
     wait->has_begun = true;
-    return count > 0 || clock_ms() >= wait->until_ms ? STATUS_ABORTED : STATUS_OK;
+    return count > 0 || wait->is_due(wait->context) ? STATUS_ABORTED : STATUS_OK;
 }
 
 /* However it ends, what has changed is read again. etcd's watch also calls its sink while idle. */
@@ -26,9 +27,19 @@ static void attempt_wait(void *context, struct rpc_client *client, uint64_t time
         ret_outcome->code = RPC_OK;
 }
 
-enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
-                                  struct rpc_watch_request request, uint64_t until_ms) {
-    struct wait wait = {.request = request, .until_ms = until_ms};
+enum cli_exit cli_wait_for_change_until(struct cli_caller *caller, const char *command,
+                                        struct rpc_watch_request request, cli_is_due *is_due,
+                                        void *context) {
+    struct wait wait = {request, is_due, .context = context};
     return cli_caller_read_keys(caller, command, request.key, request.is_prefix, attempt_wait,
                                 &wait);
+}
+
+static bool is_past(void *until_ms) {
+    return clock_ms() >= *(const uint64_t *)until_ms;
+}
+
+enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
+                                  struct rpc_watch_request request, uint64_t until_ms) {
+    return cli_wait_for_change_until(caller, command, request, is_past, &until_ms);
 }

@@ -9,4 +9,14 @@
 enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
                                   struct rpc_watch_request request, uint64_t until_ms);
 
+/* Likewise, but until `is_due`, which it asks several times a second. */
+typedef bool cli_is_due(void *context);
+enum cli_exit cli_wait_for_change_until(struct cli_caller *caller, const char *command,
+                                        struct rpc_watch_request request, cli_is_due *is_due,
+                                        void *context);
+
+/* A partitioned member ends a watch that needs a leader, but a proxy may stall it silently. A command that waits for long therefore
+ * reads its keys again after half to all of this time. */
+#define CLI_REREAD_MS 90000
+
 #endif

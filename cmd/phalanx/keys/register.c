@@ -1,6 +1,7 @@
 /* register: keeps a key while a command runs and its check passes. The key is only ever removed by
  * revoking its lease, which spares a key that a successor has written since. */
 #include "os/clock.h"
+#include "phalanx/client/backoff.h"
 #include "phalanx/client/wait.h"
 #include "phalanx/keys/keeper.h"
 #include "phalanx/output/output.h"
@@ -20,6 +21,9 @@ struct registration {
      * and is replaced. A newer one belongs to a successor. */
     int64_t started;
     const char *problem; /* the last one reported; NULL: none */
+    bool is_healthy;     /* by the last check */
+    uint64_t check_at_ms;
+    uint64_t reread_at_ms;
 };
 
 static void report(struct registration *r, const char *problem) {
@@ -45,6 +49,20 @@ static bool passes_check(const struct registration *r) {
     return result.status == 0 && !result.is_overdue;
 }
 
+static void check_if_due(struct registration *r) {
+    if (clock_ms() < r->check_at_ms)
+        return;
+    r->is_healthy = passes_check(r);
+    r->check_at_ms = clock_ms() + INTERVAL_MS;
+}
+
+/* Checks run while the watch stays open. */
+static bool is_wait_over(void *context) {
+    struct registration *r = context;
+    check_if_due(r);
+    return !r->is_healthy || clock_ms() >= r->reread_at_ms;
+}
+
 /* Puts the key if it was last written before `revision`. An absent key counts as written at 0. */
 static enum cli_exit put_if_older(struct registration *r, int64_t revision,
                                   struct kv_response *ret_response) {
@@ -66,7 +84,7 @@ static enum cli_exit begin(struct registration *r) {
     return end;
 }
 
-/* Puts the key if necessary, and then waits until it changes or the next check is due. */
+/* Puts the key if necessary, or else waits until it changes or a check fails. */
 static enum cli_exit maintain(struct registration *r) {
     const struct kv_request get = {.operation = KV_RANGE, .range.span.key = r->put.key};
     struct kv_response response;
@@ -85,6 +103,8 @@ static enum cli_exit maintain(struct registration *r) {
     } else {
         cli_caller_expect(r->caller, RPC_NOT_FOUND);
         end = put_if_older(r, r->started + 1, &response);
+        if (end == CLI_EXIT_OK)
+            return end; /* the next read shows whose key it is */
     }
     if (end == CLI_EXIT_NOT_FOUND) {
         cli_keeper_release(r->keeper, r->caller);
@@ -93,14 +113,18 @@ static enum cli_exit maintain(struct registration *r) {
     }
     if (end != CLI_EXIT_OK)
         return end;
-    const struct rpc_watch_request changes = {r->put.key, .from = response.revision + 1};
-    return cli_wait_for_change(r->caller, "register", changes, clock_ms() + INTERVAL_MS);
+    const struct rpc_watch_request changes = {r->put.key, .from = response.revision + 1,
+                                              .needs_leader = true};
+    r->reread_at_ms = clock_ms() + cli_jitter_ms(CLI_REREAD_MS);
+    return cli_wait_for_change_until(r->caller, "register", changes, is_wait_over, r);
 }
 
 /* An outage does not keep the service from starting, but a refusal does. */
 static enum cli_exit run(void *context, struct cli_caller *caller) {
     struct registration *r = context;
     r->caller = caller;
+    cli_caller_hurry(caller); /* requests delay the service's start, and its checks */
+    cli_caller_set_use(caller, RPC_USE_WATCHES);
     r->keeper = cli_keeper_new(r->invocation, caller, false);
     enum cli_exit end = begin(r);
     if (end != CLI_EXIT_OK && end != CLI_EXIT_UNAVAILABLE && end != CLI_EXIT_UNKNOWN)
@@ -108,12 +132,12 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
     r->job.environment = cli_environment_new((char *const[]){NULL}, 0);
     cli_keeper_start(r->keeper, caller, r->job);
     for (;;) { /* the keeper ends the process */
-        bool is_healthy = passes_check(r);
-        if (!is_healthy) {
+        check_if_due(r);
+        if (!r->is_healthy) {
             cli_keeper_release(r->keeper, caller);
             report(r, "not registered, because the check fails");
         }
-        if (!is_healthy || (r->started == 0 ? begin(r) : maintain(r)) != CLI_EXIT_OK)
+        if (!r->is_healthy || (r->started == 0 ? begin(r) : maintain(r)) != CLI_EXIT_OK)
             (void)poll(NULL, 0, INTERVAL_MS);
     }
 }

@@ -3,8 +3,10 @@
  * failover, a compaction or a restore needs no special case. */
 #include "base/prefix.h"
 #include "os/clock.h"
+#include "phalanx/client/backoff.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/shell.h"
+#include "phalanx/mirror/files.h"
 #include "phalanx/mirror/read.h"
 #include "phalanx/mirror/rejection.h"
 #include "phalanx/mirror/reporter.h"
@@ -15,7 +17,7 @@
 #include <poll.h>
 #include <unistd.h>
 
-/* A watch at a partitioned member stays silent, so the keys are also read after this much silence.
+/* The files are compared with their hashes, and a failed update is repeated, at this interval.
  * Each key and each KiB adds a millisecond, which bounds the load of an idle mirror. */
 #define RECHECK_MS 5000
 
@@ -43,6 +45,7 @@ struct mirror {
     int64_t logged_revision;
     uint64_t full_at_ms; /* the time of the last full update */
     uint64_t recheck_at_ms;
+    uint64_t reread_at_ms; /* from then on, a recheck is a full update */
 };
 
 /* ---- Reports --------------------------------------------------------------------------------- */
@@ -201,10 +204,33 @@ static enum cli_exit conclude(struct mirror *m, enum cli_exit end) {
     return end == CLI_EXIT_OK && !is_loaded ? CLI_EXIT_ERROR : end;
 }
 
-static bool is_recheck_due(void *context) {
-    const struct mirror *m = context;
-    return clock_ms() >= m->recheck_at_ms ||
-           (m->refusal == REFUSAL_CHECK && mirror_rejection_is_lifted(&m->rejection));
+static bool are_files_intact(const struct mirror_tree *tree) {
+    struct stat info;
+    for (size_t i = 0; i < tree->owned.count; i++) {
+        const struct mirror_entry *entry = &tree->owned.entries[i];
+        if (entry->hash != MIRROR_DIRECTORY &&
+            !mirror_file_matches(tree->root, entry->name, entry->hash, &info))
+            return false;
+    }
+    return mirror_tree_is_in_place(tree);
+}
+
+static bool is_update_due(void *context) {
+    struct mirror *m = context;
+    if (m->refusal == REFUSAL_CHECK && mirror_rejection_is_lifted(&m->rejection))
+        return true;
+    if (clock_ms() < m->recheck_at_ms)
+        return false;
+    m->recheck_at_ms = clock_ms() + RECHECK_MS + m->reader.size;
+    return clock_ms() >= m->reread_at_ms || !are_files_intact(&m->tree);
+}
+
+/* Whether the last update may end differently with the same keys. A stored rejection is final. */
+static bool should_repeat(const struct mirror *m) {
+    return m->refusal == REFUSAL_CLUSTER ||
+           (m->refusal == REFUSAL_CHECK && !m->rejection.is_stored) ||
+           m->tree.failure.text[0] != '\0' ||
+           (m->flags->exec && m->has_updated && !m->tree.is_loaded);
 }
 
 /* Waits for changes. Returns whether they are staged as a partial update. */
@@ -212,10 +238,11 @@ static bool wait_for_changes(struct mirror *m, bool is_current) {
     uint64_t recheck_ms = RECHECK_MS + m->reader.size;
     bool may_stage = is_current && m->reader.size > SMALL_SIZE_MAX &&
                      clock_ms() < m->full_at_ms + RECHECKS_MAX * recheck_ms;
+    m->reread_at_ms = should_repeat(m) ? 0 : clock_ms() + cli_jitter_ms(CLI_REREAD_MS);
     mirror_tree_begin(&m->tree, true);
     (void)poll(NULL, 0, may_stage ? PAUSE_MS : 0);
     m->recheck_at_ms = clock_ms() + recheck_ms;
-    if (mirror_read_changes(&m->reader, may_stage, is_recheck_due, m) &&
+    if (mirror_read_changes(&m->reader, may_stage, is_update_due, m) &&
         mirror_tree_is_in_place(&m->tree))
         return true;
     (void)mirror_tree_end(&m->tree); /* there is nothing to roll back */
@@ -260,9 +287,11 @@ static void withdraw_report(void *reporter) {
 static enum cli_exit start(void *context, struct cli_caller *caller) {
     struct mirror *m = context;
     m->reader.caller = caller;
+    if (!m->flags->is_once)
+        cli_caller_set_use(caller, RPC_USE_WATCHES);
     if (!m->flags->reports)
         return follow(m);
-    m->reporter = mirror_reporter_new(caller, m->flags, m->report_key);
+    m->reader.reporter = m->reporter = mirror_reporter_new(caller, m->flags, m->report_key);
     cli_shell_on_interruption(withdraw_report, m->reporter);
     enum cli_exit end = follow(m);
     cli_shell_defer_interruptions();

@@ -152,7 +152,8 @@ enum cli_exit mirror_read_age(struct mirror_reader *r) {
 
 struct watch {
     struct mirror_reader reader; /* a copy that includes the staged changes */
-    mirror_is_due *is_due;
+    struct bytes report_key;     /* empty: it is not watched */
+    cli_is_due *is_due;
     void *context;
     bool is_staging;
     size_t attempt_count;
@@ -165,6 +166,12 @@ struct watch {
 static enum status take(void *context, const struct kv_event *events, size_t count,
                         int64_t revision) {
     struct watch *w = context;
+    bool is_of_report =
+        count > 0 ? bytes_equal(events->item.key, w->report_key) : w->newest != 0 && revision != 0;
+    if (is_of_report && w->report_key.len > 0) {
+        mirror_reporter_set_watched(w->reader.reporter, true);
+        return STATUS_OK;
+    }
     w->newest = w->newest != 0 ? w->newest : revision;
     w->change_count += count;
     w->is_staging &= w->change_count <= CHANGES_MAX;
@@ -185,17 +192,22 @@ static void attempt_watch(void *context, struct rpc_client *client, uint64_t tim
                           struct rpc_outcome *ret_outcome) {
     struct watch *w = context;
     const struct rpc_watch_request request = {bytes_of_text(w->reader.tree->prefix), true,
-                                              .from = w->reader.source.revision + 1};
+                                              .from = w->reader.source.revision + 1,
+                                              .needs_leader = true, .extra_key = w->report_key};
     w->attempt_count++;
     rpc_client_etcd_watch(client, &request, timeout_ms, take, w, ret_outcome);
+    if (w->report_key.len > 0)
+        mirror_reporter_set_watched(w->reader.reporter, false);
     if (w->newest != 0 || ret_outcome->code == RPC_OUT_OF_RANGE)
         ret_outcome->code = RPC_OK;
 }
 
-bool mirror_read_changes(struct mirror_reader *r, bool may_stage, mirror_is_due *is_due,
+bool mirror_read_changes(struct mirror_reader *r, bool may_stage, cli_is_due *is_due,
                          void *context) {
-    struct watch w = {*r, is_due, context, .is_staging = may_stage};
+    struct watch w = {*r, .is_due = is_due, .context = context, .is_staging = may_stage};
     struct kv_response response;
+    if (r->reporter != NULL)
+        w.report_key = mirror_reporter_key_to_watch(r->reporter);
     r->is_continuous = cli_caller_read_keys(r->caller, "mirror", bytes_of_text(r->tree->prefix),
                                             true, attempt_watch, &w) == CLI_EXIT_OK &&
                        w.is_done && w.attempt_count == 1 && w.newest >= r->source.revision;

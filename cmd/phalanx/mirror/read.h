@@ -2,12 +2,14 @@
 #ifndef PHALANX_CLI_MIRROR_READ_H
 #define PHALANX_CLI_MIRROR_READ_H
 
-#include "phalanx/client/caller.h"
+#include "phalanx/client/wait.h"
+#include "phalanx/mirror/reporter.h"
 #include "phalanx/mirror/source.h"
 
 struct mirror_reader {
     struct cli_caller *caller;
     struct mirror_tree *tree;
+    struct mirror_reporter *reporter; /* whose key is watched too; NULL: none */
     struct kv_span span;
     struct bytes folder;         /* the prefix, with a final slash */
     struct mirror_source known;  /* of the files in place; the caller sets it before a full read */
@@ -29,8 +31,7 @@ enum cli_exit mirror_read_age(struct mirror_reader *reader);
 /* Waits for changes after the last read, or until `is_due`, which it asks several times a second.
  * Returns whether it has staged them. Otherwise, and always without `may_stage`, a full read must
  * follow. */
-typedef bool mirror_is_due(void *context);
-bool mirror_read_changes(struct mirror_reader *reader, bool may_stage, mirror_is_due *is_due,
+bool mirror_read_changes(struct mirror_reader *reader, bool may_stage, cli_is_due *is_due,
                          void *context);
 
 #endif

@@ -5,6 +5,7 @@
 #include "phalanx/keys/lease.h"
 #include "phalanx/output/output.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #define COMMAND "mirror: cannot report"
@@ -24,12 +25,14 @@ struct mirror_reporter {
     const char *key;
     int64_t ttl_s;
     pthread_t thread;
+    atomic_bool is_watched;
+    atomic_bool may_differ; /* the key or the report may have changed since they were compared */
+    _Atomic enum rpc_code failure; /* of the last attempt, which is not logged again */
     /* Only the thread uses these. */
     struct cli_caller *caller;
-    int64_t lease;         /* 0: none */
-    int64_t rival_lease;   /* of another mirror that has overwritten the key; 0: none */
-    bool has_written;      /* with this lease. Until then, another lease is that of a predecessor */
-    enum rpc_code failure; /* of the last attempt, which is not logged again */
+    int64_t lease;       /* 0: none */
+    int64_t rival_lease; /* of another mirror that has overwritten the key; 0: none */
+    bool has_written;    /* with this lease. Until then, another lease is that of a predecessor */
     /* The lock protects the rest. */
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -65,8 +68,10 @@ static bool forget_stopped_rival(struct mirror_reporter *r) {
     struct kv_response response = {0};
     if (r->rival_lease != 0 && !call(r, read, NULL, &response))
         return false;
-    if (response.ttl_s < 0)
+    if (response.ttl_s < 0) {
         r->rival_lease = 0;
+        r->may_differ = true;
+    }
     return true;
 }
 
@@ -96,8 +101,15 @@ static bool keep_key(struct mirror_reporter *r, const struct mirror_report *repo
     return true;
 }
 
+static bool keep_key_if_needed(struct mirror_reporter *r, const struct mirror_report *report) {
+    bool is_known = !atomic_exchange(&r->may_differ, false) && r->is_watched && r->has_written &&
+                    r->failure == RPC_OK;
+    return is_known || keep_key(r, report);
+}
+
 static void publish(struct mirror_reporter *r, const struct mirror_report *report) {
-    if (keep_lease(r) && forget_stopped_rival(r) && keep_key(r, report) && r->failure != RPC_OK)
+    if (keep_lease(r) && forget_stopped_rival(r) && keep_key_if_needed(r, report) &&
+        r->failure != RPC_OK)
         cli_error("mirror: the report in %s is up to date again", r->key);
     r->failure = cli_caller_code(r->caller);
 }
@@ -113,13 +125,16 @@ static void raise_flag(struct mirror_reporter *r, bool *flag) {
 
 /* Waits for a new report or the next renewal. False: the reporter is stopping. */
 static bool wait_for_report(struct mirror_reporter *r, struct mirror_report *ret_report) {
-    const struct timespec until =
-        clock_after(least((uint64_t)r->ttl_s * 1000 / RENEWALS_PER_TTL, RENEWAL_MS_MAX));
+    bool is_outage = r->failure == RPC_UNAVAILABLE || r->failure == RPC_DEADLINE_EXCEEDED;
+    uint64_t pause_ms = least((uint64_t)r->ttl_s * 1000 / RENEWALS_PER_TTL, RENEWAL_MS_MAX);
+    const struct timespec until = clock_after(is_outage ? 0 : pause_ms); /* the caller backs off */
     pthread_mutex_lock(&r->lock);
     while (!r->is_new && !r->is_stopping &&
            pthread_cond_timedwait(&r->changed, &r->lock, &until) == 0)
         continue;
     *ret_report = r->report;
+    if (r->is_new)
+        r->may_differ = true;
     r->is_new = false;
     bool is_stopping = r->is_stopping;
     pthread_mutex_unlock(&r->lock);
@@ -144,10 +159,13 @@ struct mirror_reporter *mirror_reporter_new(const struct cli_caller *caller,
     CHECK(r != NULL);
     r->key = key;
     r->ttl_s = flags->ttl_s != 0 ? flags->ttl_s : TTL_S_DEFAULT;
-    r->caller = cli_caller_new_beside(caller, flags);
-    CHECK(r->caller != NULL); /* the same addresses were valid before */
     /* A member that hangs must leave time to renew the lease at another one. */
-    cli_caller_set_timeout(r->caller, least(flags->timeout_ms, (uint64_t)r->ttl_s * 1000 / 2));
+    struct cli_flags own = *flags;
+    own.timeout_ms = least(flags->timeout_ms, (uint64_t)r->ttl_s * 1000 / 2);
+    r->caller = cli_caller_new_beside(caller, &own);
+    CHECK(r->caller != NULL); /* the same addresses were valid before */
+    cli_caller_hurry(r->caller);
+    cli_caller_set_use(r->caller, RPC_USE_RENEWALS);
     CHECK(pthread_mutex_init(&r->lock, NULL) == 0);
     clock_cond_init(&r->changed);
     r->thread = thread_start("reporter", run, r);
@@ -160,6 +178,15 @@ void mirror_reporter_set(struct mirror_reporter *r, const struct mirror_report *
     r->is_new = true;
     pthread_cond_broadcast(&r->changed);
     pthread_mutex_unlock(&r->lock);
+}
+
+struct bytes mirror_reporter_key_to_watch(struct mirror_reporter *r) {
+    return bytes_of_text(r->failure == RPC_OK ? r->key : "");
+}
+
+void mirror_reporter_set_watched(struct mirror_reporter *r, bool is_watched) {
+    r->may_differ = true;
+    r->is_watched = is_watched;
 }
 
 void mirror_reporter_withdraw(struct mirror_reporter *r) {
