@@ -218,7 +218,7 @@ choose_sizes() {
     read -r memory cpus kind <<<"$guest"
     volume_gb=$(remember VOLUME_GB '[1-9][0-9]*' "$gb" 1)
     vm_memory_mb=$(remember VM_MEMORY_MB '[1-9][0-9]*' "$memory" 512)
-    vm_size=$(remember VM_SIZE '[a-z-]+[0-9]+x' "${kind:+${kind/shared/shared-cpu}-${cpus}x}" shared-cpu-1x)
+    vm_size=$(remember VM_SIZE '[a-z-]+[0-9]+x' "${kind:+${kind/shared/shared-cpu}-${cpus}x}" shared-cpu-2x)
 }
 
 # The primary region stays first, unless its machine was moved.

@@ -19,7 +19,7 @@ sys.path.append(str(ROOT / "test/containers"))
 
 import flyctl
 
-DEFAULT = {"cpu_kind": "shared", "cpus": 1, "memory_mb": 512}
+DEFAULT = {"cpu_kind": "shared", "cpus": 2, "memory_mb": 512}
 GROWN = {"cpu_kind": "performance", "cpus": 1, "memory_mb": 2048}
 BACKUP = {"BACKUP_URL": "s3://bucket/old", "AWS_ACCESS_KEY_ID": "mock", "AWS_SECRET_ACCESS_KEY": "mock"}
 DISK_FULL = "BACKUP_RESTORE=auto cannot use the backup, so no cluster is created: cannot load a base: the disk is full"
