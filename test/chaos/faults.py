@@ -1,5 +1,6 @@
 """Plans a round of harmless faults. The seed alone decides the plan; hosts.py carries it out."""
 
+import copy
 import dataclasses
 
 # From less than an election timeout to more than the longest timeout: a server closes a silent connection after 40 s.
@@ -15,6 +16,7 @@ VARIANTS = {
     "pause": ("SIGSTOP",),
     "cut": ("with resets", "both ways", "one way"),
     "slow disk": (30, 300, 3000, 100_000),  # milliseconds for each sync
+    "throttled CPU": (5, 10, 40),  # milliseconds in every 80 in which the server runs
     "dns": ("SILENT", "SERVFAIL", "NXDOMAIN", "REFUSED"),
     "bucket": ("hangs", "refuses", "loses responses"),
 }
@@ -48,7 +50,11 @@ def _draw(chance, kind, names, begins_at_s):
 
 
 def plan(chance, names, seconds):
-    """Returns faults that begin within `seconds`, on average one for each member in 20 s."""
+    """Returns faults that begin within `seconds`, on average one for each member in 20 s, and a throttled CPU.
+
+    That one is drawn from a copy of `chance`, so that a seed that has found a bug keeps its other faults."""
     kinds = chance.sample(list(WEIGHTS), chance.randint(len(WEIGHTS) - 3, len(WEIGHTS)))
     drawn = chance.choices(kinds, [WEIGHTS[kind] for kind in kinds], k=1 + len(names) * seconds // 20)
-    return [_draw(chance, kind, names, chance.uniform(0, seconds)) for kind in drawn]
+    faults = [_draw(chance, kind, names, chance.uniform(0, seconds)) for kind in drawn]
+    aside = copy.copy(chance)
+    return [*faults, _draw(aside, "throttled CPU", names, aside.uniform(0, seconds))]

@@ -10,6 +10,7 @@ import signal
 import socket
 import struct
 import subprocess
+import threading
 import time
 import urllib.request
 
@@ -35,6 +36,8 @@ SHORT_LOG = {"LOG_KEEP_ENTRIES": 20, "STATE_FLUSH_MS": 2000}
 BACKUP_RESUMES_S = 60
 ALERTS_CLEAR_S = 200  # an alert looks back for up to two minutes, and stays for one more
 PAST_FAILOVERS = "PhalanxElections"  # this alert rightly reports the last half hour
+
+CPU_PERIOD_MS = 80
 
 UNUSED_MAC_ADDRESS = "02:00:00:00:00:01"
 
@@ -69,12 +72,15 @@ class Member(RemoteNode):
         self.machine = machine
         self._is_stopping = False
         self._is_paused = False
+        self._quota_ms = None
+        self._throttler = None
         self._unreachable_ips = set()
         self._delay_file = (machine.story.directory / f"sync-delay-{self.name}").open("wb", buffering=0)
         self.delay_syncs(0)
         machine.settings["SYNC_DELAY"] = self._delay_file.name
         machine.story.at_end(self._delay_file.close)
         machine.story.at_end(self.close)
+        machine.story.at_end(lambda: self.throttle(None))
 
     def supervise(self, signals):
         """Sends the signals of the active faults. Once they are over, it starts or resumes the server."""
@@ -94,6 +100,24 @@ class Member(RemoteNode):
             self._is_paused = not self._is_paused
             self.machine.send_signal(signal.SIGSTOP if self._is_paused else signal.SIGCONT)
         self.is_down = bool(signals) or self._is_stopping
+
+    def throttle(self, quota_ms):
+        """Stops the server for the rest of each period, as the host of a virtual machine does. None ends that."""
+        self._quota_ms = quota_ms
+        if quota_ms and not self._throttler:
+            self._throttler = threading.Thread(target=self._keep_throttling, daemon=True)
+            self._throttler.start()
+        elif not quota_ms and self._throttler:
+            self._throttler.join()
+            self._throttler = None
+
+    def _keep_throttling(self):
+        while quota_ms := self._quota_ms:
+            process = self.machine.process
+            process.send_signal(signal.SIGSTOP)
+            time.sleep((CPU_PERIOD_MS - quota_ms) / 1000)
+            process.send_signal(signal.SIGCONT)
+            time.sleep(quota_ms / 1000)
 
     def expect_no_restart(self):
         """A server that repairs itself restarts within its process."""
@@ -185,6 +209,8 @@ class Hosts:
         for member in self.group:
             member.cut_links(cuts[member.name])
             member.delay_syncs(max(variants("slow disk", member=member), default=0))
+            quota_ms = min(variants("throttled CPU", member=member), default=None)
+            member.throttle(None if variants("pause", member=member) else quota_ms)
             member.supervise(set(variants("restart", "stop", "kill", "pause", member=member)))
 
     def _disturb_bucket(self, variants):
