@@ -1,5 +1,11 @@
 cmake_minimum_required(VERSION 3.25)
 
+# file(GLOB) would take brackets for a pattern, and protoc splits its paths at colons.
+if(CMAKE_CURRENT_SOURCE_DIR MATCHES "[][:]")
+  message(FATAL_ERROR "The path of this checkout contains '${CMAKE_MATCH_0}', which the build tools do not support. "
+    "Move the checkout, and run `make clean`.")
+endif()
+
 include(cmake/pinned_tools.cmake)
 
 # C++ is here for one thing: building the protobuf generators of third_party.

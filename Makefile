@@ -35,6 +35,9 @@ endif
 # This folder exists only where scripts/setup.sh could not use apt; see third_party/README.md.
 export PATH := $(CURDIR)/build/pinned/tools/bin:$(PATH)
 
+# With CDPATH, `cd` prints the folder, which scripts would take for a part of their own path.
+unexport CDPATH
+
 # These need the system's packages, or make programs that must run without this checkout.
 test-all install package archive release-programs: export PINNED = 0
 

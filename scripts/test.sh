@@ -16,6 +16,12 @@ export TEST_SEED=${TEST_SEED:-$PHALANX_SEED}
 export TEST_TIMES=$PWD/build/test-times.tsv
 : >"$TEST_TIMES"
 
+# The tests must reach neither the caller's own cluster nor a proxy.
+unset PHALANX_{ADDR,CONTEXT,USER,TOKEN} "${!PHALANX_TLS@}" {PHALANX_,}CLUSTER_KEY{,_FILE} BACKUP_{URL,KEY,KEY_FILE} "${!AWS_@}"
+export GOENV=${GOENV:-${XDG_CONFIG_HOME:-${HOME:-}/.config}/go/env} # Go keeps the caller's settings
+export XDG_CONFIG_HOME=$PWD/build/test-config # the CLI finds no saved context
+export no_proxy=localhost,127.0.0.1,::1,${no_proxy:-${NO_PROXY:-}}
+
 summary=
 case ${1:-} in
     quick) set -- -LE '^(integration|stress|planted|model|mounts)$' "${@:2}" ;;

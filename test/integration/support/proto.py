@@ -17,7 +17,9 @@ def _make():
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     files = sorted(str(path.relative_to(ROOT / "proto")) for folder in ("phalanx/v1", "etcd")
                    for path in (ROOT / "proto" / folder).glob("*.proto"))
-    subprocess.run(["protoc", f"--proto_path={ROOT / 'proto'}", f"--python_out={folder}", *files],
+    # A newer protoc in PATH, such as conda's, generates code that this Python's protobuf cannot load.
+    protoc = shutil.which("protoc", path=os.path.dirname(sys.executable)) or "protoc"
+    subprocess.run([protoc, f"--proto_path={ROOT / 'proto'}", f"--python_out={folder}", *files],
                    check=True)
     sys.path.insert(0, folder)
 
