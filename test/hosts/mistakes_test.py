@@ -1,28 +1,28 @@
-"""Three hosts follow docs/systemd.md with one mistake each time, and do what the product then prints."""
+"""Three hosts follow the manual with one mistake each time, and do what the product then prints."""
 
 import re
 
-import manual
 from support import expect, main, test
 from support.story import wait_until
 from systemd_page import (
     SETTINGS,
     command_in,
-    expect_three_voters,
+    configured_hosts,
+    expect_healthy,
+    expect_voters,
     installed_hosts,
     on_all,
     printed,
     problems,
     start,
     start_bucket,
+    use_peers,
     wait_for_advice,
     write_settings,
 )
 
 STOP = "systemctl stop phalanx"
 VOLUME = "/var/lib/private/phalanx"
-# A busy machine and the tests' own restarts cause these.
-OF_LOAD = {"PhalanxElections", "PhalanxSlowDisk", "PhalanxSlowCommits"}
 
 
 def put(host, key):
@@ -30,13 +30,12 @@ def put(host, key):
 
 
 def expect_whole(hosts, *keys):
-    expect_three_voters(hosts)
+    expect_voters(hosts)
     put(hosts[0], "last")
     for host in hosts:
         expect(all(host.run(f"phalanx get {key} -timeout 60s") == "yes" for key in (*keys, "last")))
-        wait_until(lambda host=host: {one["check"] for one in problems(host)} <= OF_LOAD, 90, "no problems")
-        host.run("phalanx health -strict")
-        expect("off" not in re.search(r"security .*", host.run("phalanx status"))[0])
+    expect_healthy(hosts)
+    on_all(hosts, "phalanx health -strict")
 
 
 def wait_for_journal(host, pattern):
@@ -45,20 +44,7 @@ def wait_for_journal(host, pattern):
 
 def rejoin(host, advice):
     expect("once with --rejoin" in advice, advice)
-    host.run(printed("One-time flags"))
-
-
-def use_peers(hosts):
-    lines = manual.blocks("Run without UDP", "systemd", "ini")[0]
-    for host in hosts:
-        host.run(f"sed -i '/^SEEDS=/d; /^BOOTSTRAP_EXPECT=/d' {SETTINGS}; cat >>{SETTINGS}",
-                 lines.replace("node-1", host.name, 1).replace("10.0.0.1", host.address, 1))
-
-
-def configured_hosts(story, count=3):
-    hosts = installed_hosts(story, count=count)
-    write_settings(hosts)
-    return hosts
+    host.run(printed("Rejoin a node"))
 
 
 def start_too_early(story, count):
@@ -133,13 +119,23 @@ def members_start_without_their_volumes(story):
     hosts[2].run("rm -r node-3/*; mv /etc/fstab.good /etc/fstab; systemctl daemon-reload; systemctl start phalanx")
     expect_whole(hosts)
 
+    story.say("nor does a removed member that returns on its system disk")
+    forget_volume(hosts[2])
+    hosts[0].run(printed("Replace a host"))
+    start(hosts[2:])
+    expect_whole(hosts)
+    hosts[2].run(f"{STOP}; rm -r node-3/* {VOLUME}/*")
+    mount_volume(hosts[2])
+    start(hosts[2:])
+    expect_whole(hosts)
+
     story.say("one member after another starts on its system disk")
     for host in hosts:
         forget_volume(host)
         start([host])
         advice = wait_for_advice(host, f"{host.name} started with an empty DATA_DIR")
         host.run("! phalanx health -strict")
-        expect_three_voters(hosts)
+        expect_voters(hosts)
         put(host, host.name)
 
     story.say("all volumes return at once")
@@ -152,7 +148,7 @@ def members_start_without_their_volumes(story):
         forget_volume(host)
     start(hosts)
     for host in hosts:
-        expect_three_voters(hosts)
+        expect_voters(hosts)
         mount_volume(host)
         rejoin(host, advice)
     expect_whole(hosts, *(host.name for host in hosts))
@@ -223,12 +219,12 @@ def a_setting_works_only_for_root_or_on_another_host(story):
         name = line.partition("=")[0]
         host.run(f"cp good.env {SETTINGS}; echo {line} >>{SETTINGS}")
         expect(f"warning: {name}" in host.run(f"set -a; . {SETTINGS}; phalanx-server --check-config 2>&1"))
-        host.run(f"! ({printed('Change a setting')})")
+        host.run(f"! ({printed('Rolling restart')})")
         wait_for_journal(host, f"phalanx-server: {name}")
         host.run("systemctl is-active phalanx")
     host.run(f"cp good.env {SETTINGS}")
     expect(host.run(f"set -a; . {SETTINGS}; phalanx-server --check-config 2>&1 >/dev/null") == "")
-    host.run(printed("Change a setting"))
+    host.run(printed("Rolling restart"))
     expect_whole(hosts)
 
 
@@ -236,7 +232,7 @@ def a_setting_works_only_for_root_or_on_another_host(story):
 def a_majority_is_rolled_back(story):
     hosts = configured_hosts(story)
     start(hosts)
-    expect_three_voters(hosts)
+    expect_voters(hosts)
     on_all(hosts[1:], f"{STOP}; cp -a {VOLUME} {VOLUME}.old; systemctl start phalanx")
     put(hosts[0], "later")
     expect_whole(hosts, "later")
@@ -247,20 +243,6 @@ def a_majority_is_rolled_back(story):
     on_all(hosts, command_in(advice, "phalanx recover").replace("DIR", "/var/lib/phalanx"))
     start(hosts)
     expect_whole(hosts, "later")
-
-
-@test
-def a_dead_host_is_replaced(story):
-    first, second, dead, new = configured_hosts(story, 4)
-    start([first, second, dead])
-    put(first, "before")
-    dead.run("ip link set eth0 down")
-    command = command_in(wait_for_advice(first, "If it is lost for good"), "phalanx member")
-    expect(printed("Replace a dead host").startswith(command), command)
-    first.run(printed("Replace a dead host"))
-    new.run("umount /var/lib/private; hostname node-3")  # the old name, on the system disk
-    start([new])
-    expect_whole([first, second, new], "before")
 
 
 if __name__ == "__main__":

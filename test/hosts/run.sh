@@ -2,14 +2,15 @@
 # Tests what differs between hosts. Needs root.
 #
 #   run.sh file_systems [on_xfs|on_btrfs]   the storage tests on other file systems than ext4
-#   run.sh systemd                          the Debian package and the runbooks under systemd
+#   run.sh life                             one cluster under systemd, through the operator's pages
+#   run.sh systemd                          the variations of docs/systemd.md
 #   run.sh mistakes                         the same hosts, with a new operator's mistakes
 #   run.sh mirror_units                     the units of docs/coordination.md, with nginx
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-if [[ ! ${1:-} =~ ^(file_systems|systemd|mistakes|mirror_units)$ ]] || [ "$(id -u)" -ne 0 ]; then
-    echo "usage, as root: $0 file_systems|systemd|mistakes|mirror_units [CASE...]" >&2
+if [[ ! ${1:-} =~ ^(file_systems|life|systemd|mistakes|mirror_units)$ ]] || [ "$(id -u)" -ne 0 ]; then
+    echo "usage, as root: $0 file_systems|life|systemd|mistakes|mirror_units [CASE...]" >&2
     exit 2
 fi
 export PYTHONPATH=test/integration:test/containers PYTHONDONTWRITEBYTECODE=1

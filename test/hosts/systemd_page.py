@@ -1,8 +1,9 @@
-"""The steps of docs/systemd.md that several tests share. Each block runs as printed, in a new shell.
+"""The steps of the manual that several tests share. Each block runs as printed, in a new shell.
 
 PHALANX_PREVIOUS is the previous server in its source tree; see test/upgrade/run.sh. PHALANX_PACKAGE and
 PHALANX_PREVIOUS_PACKAGE name finished packages instead."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -13,16 +14,20 @@ import manual
 from engine import run
 from support import expect
 from support.s3 import Bucket
-from support.story import SERVER, wait_until
+from support.story import ROOT, SERVER, wait_until
 from systemd_host import start_hosts
 
 SETTINGS = "/etc/phalanx/phalanx.env"
 INSTALL = "Install a cluster"
-RECOVER = "Recover from quorum loss"
+PAGES = ("install", "use", "operate", "recovery", "systemd")
+# A busy machine and the tests' own restarts cause these.
+OF_LOAD = {"PhalanxElections", "PhalanxSlowDisk", "PhalanxSlowCommits", "PhalanxCpuStarved"}
 
 
-def printed(heading, index=0):
-    return manual.blocks(heading, "systemd")[index]
+def printed(heading, index=0, language="sh"):
+    """Exactly one page must have the recipe."""
+    [page] = [page for page in PAGES if f"# {heading}\n" in (ROOT / f"docs/{page}.md").read_text()]
+    return manual.blocks(heading, page, language)[index]
 
 
 def make_package(folder, finished, server):
@@ -42,13 +47,14 @@ def on_all(hosts, script):
         host.run(script)
 
 
-def installed_hosts(story, folder="current", count=3, needs_previous=False):
+def installed_hosts(story, folder="current", count=3, installed=None):
+    """The first `installed` hosts get the package of that folder; by default, all do."""
     shared, given = story.directory / "shared", os.environ.get
-    if needs_previous:
+    if folder == "previous":
         make_package(shared / "previous", given("PHALANX_PREVIOUS_PACKAGE"), given("PHALANX_PREVIOUS"))
     make_package(shared / "current", given("PHALANX_PACKAGE"), SERVER)
     hosts = start_hosts(story, count, shared)
-    on_all(hosts, f"cd {folder}; " + printed(INSTALL))
+    on_all(hosts[:installed], f"cd {folder}; " + printed(INSTALL))
     return hosts
 
 
@@ -59,7 +65,7 @@ def start_bucket(story, host):
 def write_settings(hosts, bucket=None):
     """All hosts get the same file."""
     values = dict(line.split("=", 1) for line in hosts[0].run(printed(INSTALL, 1)).split())
-    example = manual.blocks(INSTALL, "systemd", "ini")[0]
+    example = printed(INSTALL, language="ini")
     if bucket:
         example += "AWS_ENDPOINT_URL_S3=...\n"
         values |= bucket.settings
@@ -71,20 +77,55 @@ def write_settings(hosts, bucket=None):
         expect(host.run(f"stat -c %a {SETTINGS}") == "600\n")
 
 
+def use_peers(hosts):
+    lines = printed("Run without UDP", language="ini")
+    for host in hosts:
+        host.run(f"sed -i '/^SEEDS=/d; /^BOOTSTRAP_EXPECT=/d' {SETTINGS}; cat >>{SETTINGS}",
+                 lines.replace("node-1", host.name, 1).replace("10.0.0.1", host.address, 1))
+
+
+def configured_hosts(story, count=3):
+    hosts = installed_hosts(story, count=count)
+    write_settings(hosts)
+    return hosts
+
+
 def start(hosts):
     on_all(hosts, printed(INSTALL, 2))
 
 
-def expect_three_voters(hosts):
+def expect_one_owner(host):
+    """Before the start, at which the unit would correct it."""
+    owners = set(host.run(r"find /var/lib/phalanx/ -printf '%U\n'").split())
+    expect(len(owners) == 1 and owners != {"0"}, owners)
+
+
+@contextlib.contextmanager
+def stopped(hosts):
+    """The first and the last step of a restore."""
+    on_all(hosts, printed("Restore"))
+    yield
+    expect_one_owner(hosts[0])
+    on_all(hosts, printed("Restore", 2))
+
+
+def expect_voters(hosts):
     def count(host):
         return len(re.findall(r"(?m)^\S+ +\S+ +(voter|leader) ", host.run("phalanx members || true")))
     for host in hosts:
-        wait_until(lambda host=host: count(host) == 3, 90, f"three voters on {host.name}")
+        wait_until(lambda host=host: count(host) == len(hosts), 90, f"{len(hosts)} voters on {host.name}")
         host.run("phalanx ok-to-stop -wait 2m")
 
 
 def problems(host):
     return json.loads(host.run("phalanx doctor -o json || true"))["problems"]
+
+
+def expect_healthy(hosts):
+    """doctor asks every member, and compares their protections."""
+    expect_voters(hosts)
+    wait_until(lambda: {one["check"] for one in problems(hosts[-1])} <= OF_LOAD, 90, "no problems")
+    expect("off" not in re.search(r"security .*", hosts[-1].run("phalanx status"))[0])
 
 
 def wait_for_advice(host, cause):
