@@ -104,7 +104,7 @@ say_if_unwritable() {
     done
 }
 
-# The exit statuses are in docs/configuration.md. 10, removed from the cluster, is not among
+# The exit statuses are in docs/troubleshooting.md. 10, removed from the cluster, is not among
 # these: started again, the server waits to be taken in.
 is_final() {
     case $1 in 2 | 11 | 12 | 13 | 14 | 15 | 16) true ;; *) false ;; esac

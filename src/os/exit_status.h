@@ -3,7 +3,7 @@
  * An exit is passing when the same start may succeed later although nobody changed this node:
  * restart it. It is final when only an operator can remove the cause: a supervisor should not
  * restart it, and deploy/phalanx.service does not. The log always gives the reason. The numbers are
- * free of meanings that shells or systemd give them. docs/configuration.md lists them. */
+ * free of meanings that shells or systemd give them. docs/troubleshooting.md lists them. */
 #ifndef PHALANX_EXIT_STATUS_H
 #define PHALANX_EXIT_STATUS_H
 

@@ -465,7 +465,7 @@ def the_unit_restarts_what_may_pass_and_nothing_else(story):
     prevented = set(unit["Service"]["RestartPreventExitStatus"].split())
     told = dict(re.findall(r"SERVER_EXIT_(\w+) = (\d+)", text("src/os/exit_status.h")))
     expect(prevented == set(told.values()) - {told["STOPPED"], told["PASSING"]}, prevented, told)
-    documented = re.findall(r"(?m)^\| (\d+) \|", text("docs/configuration.md").partition("\n## Exit statuses")[2])
+    documented = re.findall(r"(?m)^\| (\d+) \|", text("docs/troubleshooting.md").partition("\n## Exit statuses")[2])
     expect(sorted(documented) == sorted(told.values()), documented)
 
 
