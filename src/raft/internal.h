@@ -186,8 +186,8 @@ struct raft {
     struct raft_questions peer_questions[MEMBERS_MAX]; /* beside peers[] */
     raft_index told_commit_index[MEMBERS_MAX];         /* beside peers[] */
     raft_index
-        known_commit_index;  /* entries up to here are committed, whether they are here or not */
-    uint64_t round;          /* the last one sent */
+        known_commit_index; /* entries up to here are committed, whether they are here or not */
+    uint64_t round;         /* the last one sent */
     uint64_t rounds_sent_ms[ROUNDS_MAX];
     uint64_t lease_floor_round; /* answers to this round or older ones give no lease */
     bool wants_round;
