@@ -203,17 +203,27 @@ static void prepare(struct credentials *credentials, const struct settings *sett
     credentials->keyring = keyring_new(settings, hosts);
 }
 
-enum status credentials_check(const struct settings *settings,
+enum status credentials_check(const struct settings *settings, bool checks_hosts,
                               char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
     struct credentials credentials;
     prepare(&credentials, settings);
-    if (settings->is_etcd) /* the URLs in etcd's --initial flags may be outdated */
+    if (!checks_hosts)
         credentials.own_hosts[0] = '\0';
     enum status status = STATUS_OK;
     for (enum credentials_use use = 0; use < CREDENTIALS_USES && status == STATUS_OK; use++) {
         const struct rpc_tls tls = describe(&credentials, settings, use);
         status = has_tls(settings, use) ? rpc_check_tls(&tls, ret_problem) : STATUS_OK;
     }
+    credentials_close(&credentials);
+    return status;
+}
+
+enum status credentials_probe_peer(const struct settings *settings, const char *address,
+                                   char ret_reason[static RPC_PROBLEM_BYTES_MAX]) {
+    struct credentials credentials;
+    prepare(&credentials, settings);
+    const struct rpc_tls tls = describe(&credentials, settings, CREDENTIALS_DIAL);
+    enum status status = rpc_probe_certificate(&tls, address, ret_reason);
     credentials_close(&credentials);
     return status;
 }

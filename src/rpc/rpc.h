@@ -113,6 +113,16 @@ uint64_t rpc_client_certificates_end_s(void);
 MUST_USE enum status rpc_check_tls(const struct rpc_tls *tls,
                                    char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 
+/* Whether a server accepts TCP connections at host:port. Both probes block for a few seconds. */
+bool rpc_probe_address(const char *address);
+
+/* Makes a TLS handshake with a server, and verifies its certificate, except for the host name.
+ *
+ * STATUS_INVALID      `ret_reason` has what follows "the certificate".
+ * STATUS_UNAVAILABLE  no certificate was received. */
+MUST_USE enum status rpc_probe_certificate(const struct rpc_tls *tls, const char *address,
+                                           char ret_reason[static RPC_PROBLEM_BYTES_MAX]);
+
 struct rpc_credentials_status {
     const struct rpc_tls *tls;
     /* Since 1970: when the first certificate of the chain in use expires, or the last CA. */

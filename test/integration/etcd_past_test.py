@@ -10,6 +10,7 @@ from support import expect, main, test
 from support.contents import files_of
 from support.etcd_member import Member
 from support.story import ROOT, SERVER, Story
+from support.tls import Authority
 
 
 def stored_member(story: Story) -> Member:
@@ -41,6 +42,25 @@ def the_check_reports_what_a_conversion_would_do(story: Story) -> None:
     expect_report(member, 2, "has no readable member/snap/db", f"--data-dir={story.directory}/missing")
     (member.data_dir / "member/snap/db").write_bytes(b"x" * 8192)
     expect_report(member, 2, "corrupt")
+
+
+@test
+def the_check_fails_if_plaintext_clients_would_get_tls(story: Story) -> None:
+    member = stored_member(story)
+    own = Authority(story.directory, "ca").issue("a", "IP:127.0.0.1")
+    tls, urls = (f"--cert-file={own.cert}", f"--key-file={own.key}"), f"--listen-client-urls={member.client_url}"
+    expect_report(member, 2, "add an https URL", *tls, urls)
+    expect_report(member, 0, "can be converted", *tls, f"{urls},{member.new_url().replace('http:', 'https:')}")
+    expect_report(member, 0, "can be converted", "--auto-tls", urls)
+
+
+@test
+def the_check_fails_if_the_v2_api_is_enabled_and_has_keys(story: Story) -> None:
+    member = stored_member(story)
+    expect_report(member, 0, "can be converted", "--enable-v2")
+    (member.data_dir / f"member/snap/{99:016x}-{99:016x}.snap").write_text('{"Path":"/1/service"}')
+    expect_report(member, 2, "remove --enable-v2", "--enable-v2")
+    expect_report(member, 0, "v2 API are not carried over", "--enable-v2=false")
 
 
 @test

@@ -71,7 +71,8 @@ bool settings__hide_secrets(const struct settings *settings, int argc, char *con
 
 static enum status check_tls(const struct settings *settings, char *ret_error) {
     char problem[RPC_PROBLEM_BYTES_MAX];
-    if (credentials_check(settings, problem) == STATUS_OK)
+    /* The URLs in etcd's --initial flags may be outdated. */
+    if (credentials_check(settings, !settings->is_etcd, problem) == STATUS_OK)
         return STATUS_OK;
     snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "TLS: %s", problem);
     return STATUS_INVALID;

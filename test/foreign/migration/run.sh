@@ -30,6 +30,7 @@ case ${1:-} in
             /usr/bin/python3 etcd_test.py "${@:2}"
             [ $# -gt 1 ] || /usr/bin/python3 in_place_test.py
             [ $# -gt 1 ] || /usr/bin/python3 check_test.py
+            [ $# -gt 1 ] || /usr/bin/python3 connections_test.py
             [ $# -gt 1 ] || /usr/bin/python3 runbooks_test.py
         done
         [ $# -gt 1 ] || ./run.sh past

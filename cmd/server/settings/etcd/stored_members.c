@@ -84,6 +84,21 @@ static enum status take_member(void *settings, uint64_t id, struct bytes json) {
     return is_taken ? STATUS_OK : STATUS_CORRUPT;
 }
 
+bool etcd__read_stored_member(struct bytes json, char ret_name[static NAME_BYTES_MAX],
+                              struct url *ret_url) {
+    yaml_document_t member;
+    char urls[SETTINGS_LIST_BYTES_MAX] = "";
+    const char *rest = urls;
+    if (!parse(json, &member))
+        return false;
+    const char *name = text_of(field_of(&member, "name"));
+    bool is_read = name[0] != '\0' && join_peer_urls(&member, urls) && url_take(&rest, ret_url);
+    if (is_read)
+        snprintf(ret_name, NAME_BYTES_MAX, "%s", name);
+    yaml_document_delete(&member);
+    return is_read;
+}
+
 void etcd__print_stored_member(struct bytes json, FILE *out) {
     yaml_document_t member;
     char urls[SETTINGS_LIST_BYTES_MAX] = "";

@@ -3,6 +3,7 @@
 #ifndef PHALANX_SERVER_SETTINGS_ETCD_STORED_MEMBERS_H
 #define PHALANX_SERVER_SETTINGS_ETCD_STORED_MEMBERS_H
 
+#include "base/url.h"
 #include "server/settings/settings.h"
 
 #include <stdio.h>
@@ -19,5 +20,9 @@ void etcd__take_members(struct settings *settings, const struct etcd_database *d
 
 /* Prints the name and the peer URLs in a member's record. */
 void etcd__print_stored_member(struct bytes json, FILE *out);
+
+/* Reads a member's name and first peer URL. False: it has never started, or is malformed. */
+MUST_USE bool etcd__read_stored_member(struct bytes json, char ret_name[static NAME_BYTES_MAX],
+                                       struct url *ret_url);
 
 #endif

@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+"""--check-conversion fails if clients or peers could not connect afterward, and its advice works."""
+
+import subprocess
+import urllib.request
+
+from member import ETCD, PHALANX
+from support import NotApplicable, expect, main, test
+from support.etcd_member import Member, bootstrap
+from support.tls import Authority
+
+NO_TLS = {"peer_cert_file": None, "peer_key_file": None, "peer_trusted_ca_file": None}
+
+
+def etcd_members(story, names="ab", **flags):
+    members = [Member(story, name, **flags) for name in names]
+    for member in members:
+        member.program = ETCD
+    return members
+
+
+def expect_check(member, status, text="", **flags):
+    words = (f"--{name.replace('_', '-')}={value}" for name, value in (member.flags | flags).items() if value)
+    done = subprocess.run([PHALANX, "--check-conversion", *words], env={"PATH": "/usr/bin:/bin", **member.settings},
+                          capture_output=True, text=True, check=False)
+    expect(done.returncode == status and text in done.stdout, done)
+
+
+def expect_conversion(members, **flags):
+    for member in members:
+        expect_check(member, 0, **flags)
+    for member in members:
+        member.kill()
+    for member in members:
+        member.program = PHALANX
+        member.run(**flags)
+    for member in members:
+        member.wait_for_writes()
+
+
+def start(members):
+    """etcd needs --initial-cluster only once. The restart makes it store the members' names."""
+    bootstrap(*members)
+    for member in members:
+        member.terminate()
+        member.run(initial_cluster=None).wait_for_writes()
+    return members
+
+
+def start_with_system_ca(story, *certificates):
+    members = etcd_members(story)
+    for member, own in zip(members, certificates, strict=True):
+        url = member.peer_url.replace("http:", "https:")
+        member.settings["SSL_CERT_FILE"] = str(own.ca)
+        member.flags.update(listen_peer_urls=url, initial_advertise_peer_urls=url, peer_cert_file=own.cert,
+                            peer_key_file=own.key)
+    return start(members)
+
+
+def issue(story, names, host="IP:127.0.0.1"):
+    authority = Authority(story.directory, "ca-" + names)
+    return [authority.issue(name, host) for name in names]
+
+
+@test
+def own_certificates_of_a_system_ca_need_a_ca_file(story):
+    certificates = issue(story, "ab")
+    members = start_with_system_ca(story, *certificates)
+    expect_check(members[0], 2, "--peer-trusted-ca-file")
+    [other] = issue(story, "c")
+    expect_check(members[0], 2, "would refuse b", cert_file=other.cert, key_file=other.key, trusted_ca_file=other.ca,
+                 listen_client_urls=members[0].client_url.replace("http:", "https:"))
+    members[1].kill()
+    expect_check(members[0], 2, "no certificate but its own")
+    members[1].run().wait_for_writes()
+    expect_conversion(members, peer_trusted_ca_file=certificates[0].ca)
+
+
+@test
+def allowed_names_replace_the_ca_file(story):
+    members = start_with_system_ca(story, *issue(story, "ab"))
+    expect_check(members[0], 2, "allowed common names", peer_cert_allowed_cn="a")
+    expect_conversion(members, peer_cert_allowed_cn="a,b")
+
+
+@test
+def a_shared_certificate_needs_no_ca_file(story):
+    expect_conversion(start_with_system_ca(story, *issue(story, "a") * 2))
+
+
+@test
+def certificates_that_include_their_ca_need_no_ca_file(story):
+    certificates = issue(story, "ab")
+    for own in certificates:
+        own.cert.write_text(own.cert.read_text() + own.ca.read_text())
+    expect_conversion(start_with_system_ca(story, *certificates))
+
+
+@test
+def a_peer_certificate_that_etcd_never_used_must_be_valid(story):
+    [wrong], [right] = issue(story, "w", "IP:127.0.0.2"), issue(story, "r")
+    members = start(etcd_members(story, peer_cert_file=wrong.cert, peer_key_file=wrong.key,
+                                 peer_trusted_ca_file=wrong.ca))
+    expect_check(members[0], 2, "is not valid for the host name")
+    expect_check(members[0], 0, **NO_TLS)
+    expect_conversion(members, peer_cert_file=right.cert, peer_key_file=right.key, peer_trusted_ca_file=right.ca)
+
+
+@test
+def peers_cannot_mix_http_and_https(story):
+    [own] = issue(story, "b")
+    plain, secure = members = etcd_members(story)
+    url = secure.peer_url.replace("http:", "https:")
+    plain.settings["SSL_CERT_FILE"] = str(own.ca)
+    secure.flags.update(listen_peer_urls=url, initial_advertise_peer_urls=url, peer_cert_file=own.cert,
+                        peer_key_file=own.key)
+    start(members)
+    expect_check(plain, 2, "would connect without TLS")
+
+
+@test
+def outdated_initial_flags_must_not_replace_the_stored_urls(story):
+    members = start(etcd_members(story))
+    old = [member.new_url() for member in members]
+    outdated = f"a={old[0]},b={old[1]}"
+    expect_check(members[0], 2, "Update --initial-cluster", initial_cluster=outdated,
+                 initial_advertise_peer_urls=old[0])
+    expect_conversion(members, initial_cluster=outdated)
+
+
+@test
+def the_v2_api_is_an_obstacle_only_once_it_is_used(story):
+    if "--enable-v2" not in subprocess.getoutput(f"{ETCD} --help"):
+        raise NotApplicable("this etcd has no v2 API")
+    for flags in {}, {"experimental_enable_v2v3": "/v2"}:
+        [member] = start(etcd_members(story, "a", enable_v2="true", **flags))
+        expect_check(member, 0)
+        put = urllib.request.Request(member.client_url + "/v2/keys/leader", b"value=a", method="PUT")
+        urllib.request.urlopen(put, timeout=30).close()
+        expect_check(member, 2, "remove --enable-v2")
+        expect_check(member, 0, enable_v2="false")
+        expect_conversion([member], enable_v2=None)
+
+
+if __name__ == "__main__":
+    main()
