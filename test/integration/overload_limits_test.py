@@ -117,6 +117,16 @@ def slow_senders_are_served_and_only_one_below_the_minimal_rate_is_refused(story
 
 
 @test
+def a_sender_may_stall_while_memory_is_free(story):
+    server = story.server(MEMORY_MB=8192, GRPC_THREADS=1).start()
+    link = SlowLink(story, server, 2000)
+    calls = [begin(link.client(), "Put", key=b"served", value=VALUE) for _ in range(120)]
+    time.sleep(6)  # longer than a client may stall when memory is short
+    link.is_fast.set()
+    expect_served(calls)
+
+
+@test
 def a_fast_client_passes_slow_senders_also_after_a_large_put(story):
     server = story.server(MEMORY_MB=64).start()
     slow, client = SlowLink(story, server, 30_000), server.client()
@@ -168,6 +178,18 @@ def a_get_passes_slow_readers_of_pages(story):
     slow.is_fast.set()
     expect_served(reads)
     wait_until(lambda: admission(server, "used_bytes", "responses") == 0, 20, "free memory")
+
+
+@test
+def slow_readers_of_pages_do_not_wait_for_each_other_on_a_large_node(story):
+    server = story.server(MEMORY_MB=8192).start()
+    for number in range(7):
+        server.put(bulk.key(number), VALUE)
+    slow = SlowLink(story, server, 20_000)
+    reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(45)]
+    wait_until(lambda: admission(server, "used_bytes", "pages") >= 45 * 7 * len(VALUE), 20, "all responses")
+    slow.is_fast.set()
+    expect_served(reads)
 
 
 def json_range(address, **keys):
@@ -251,7 +273,7 @@ def expect_others_to_pass(server, slow, reads, waiting, name):
 @test
 def writes_that_wait_for_slow_readers_let_other_requests_pass(story):
     server, slow, reads = with_slow_readers(story, 1, 44, "lists")
-    expect_others_to_pass(server, slow, reads, begin_writes(server, 170, 6), "lists")
+    expect_others_to_pass(server, slow, reads, begin_writes(server, 250, 6), "lists")
 
 
 @test
