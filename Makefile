@@ -241,6 +241,11 @@ large-entries: programs ## delete millions of keys on three nodes in 512 MB cgro
 	$(UNDER) /usr/bin/python3 test/large/large_entries_test.py
 	$(UNDER) /usr/bin/python3 test/large/leases_test.py
 
+volumes: programs ## overwrite 1 GB volumes three times with default settings, then repair in place; needs root
+	scripts/setup.sh test
+	cmake --build --preset release --target phalanx-load
+	/usr/bin/python3 test/large/volumes_test.py
+
 noisy: release-programs ## run bursts and noisy neighbors in cgroups of 128 MB to 8 GB; needs root and Go
 	scripts/setup.sh test
 	$(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/bursts.py
@@ -369,7 +374,8 @@ file-systems: programs ## run the full-disk, crash, defragmentation and restore 
 systemd: programs ## run the Debian package, its upgrade and the runbooks under systemd; needs root
 	scripts/setup.sh test
 	scripts/setup.sh systemd
-	test/upgrade/run.sh -- test/hosts/run.sh systemd
+	test/upgrade/run.sh -- test/hosts/run.sh life
+	test/hosts/run.sh systemd
 	test/hosts/run.sh mistakes
 	test/hosts/run.sh mirror_units
 

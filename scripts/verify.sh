@@ -32,6 +32,7 @@ backup-faults        release  make backup-faults PERCENT=10 PHALANX_JOBS=4
 backup-s3            release  make backup-s3
 noisy                release  make noisy
 large-entries        release  make large-entries
+volumes              release  make volumes
 systemd              release  make systemd PHALANX_JOBS=4
 examples             release  make etcd-examples
 installers           release  make installers

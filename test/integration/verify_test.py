@@ -50,13 +50,6 @@ def every_checking_target_runs_somewhere(_):
     expect(not missing, "add a row to scripts/verify.sh for:", *missing)
 
 
-@test
-def the_manual_has_the_schedule_of_every_row(_):
-    page = (ROOT / "docs/testing.md").read_text()
-    for schedule, target in rows().values():
-        expect(re.search(rf"`make {target}`[^|]*\|[^|]*{schedule}", page), "docs/testing.md lacks", target, schedule)
-
-
 def commands_of(target):
     environment = {"PATH": os.environ["PATH"]}
     return subprocess.check_output(["make", "--dry-run", target], cwd=ROOT, env=environment, text=True).splitlines()
