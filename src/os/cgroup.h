@@ -7,9 +7,9 @@
 
 #define CGROUP_UNLIMITED UINT64_MAX
 
-/* Visits the folders of this process's cgroup and its ancestors; a folder may be missing or repeated.
- * `controller` is the controller's name in version 1. `root` is put before /proc and /sys: empty
- * except in tests. */
+/* Visits the folders of this process's cgroup and its ancestors; a folder may be missing or
+ * repeated. `controller` is the controller's name in version 1. `root` is put before /proc and
+ * /sys: empty except in tests. */
 typedef void cgroup_visitor(void *context, const char *folder);
 void cgroup_each(const char *root, const char *controller, cgroup_visitor *visit, void *context);
 
