@@ -87,8 +87,8 @@ class Fleet:
     def commit(self, color, **changes):
         name, site = SITES[self.service]
         values = {"port": 82, "backend": "127.0.0.1:8000", "key": "$binary_remote_addr", "zone": "one"} | changes
-        self.first.run(f"cd repo; mkdir -p {self.service}; cat >{self.service}/{name}; git add .; git commit -qm {color}",
-                       site.format(color=color, **values))
+        self.first.run(f"install -D -m 644 /dev/stdin repo/{self.service}/{name}", site.format(color=color, **values))
+        self.first.run(f"cd repo; git add .; git commit -qm {color}")
 
     def start_pipeline(self):
         (self.shared / "deploy.sh").write_text(self.pipeline)
