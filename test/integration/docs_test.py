@@ -11,7 +11,8 @@ from support.pages import PAGES, PYTHON, Session, has_commands
 from support.story import ROOT, SERVER
 
 GUIDES = [*PAGES, *(ROOT / name for name in ("CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md",
-                                             "src/README.md", "test/README.md", "third_party/README.md"))]
+                                             "src/README.md", "src/backup/README.md", "test/README.md",
+                                             "test/tools.md", "third_party/README.md"))]
 
 
 def clients():
