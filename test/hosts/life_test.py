@@ -62,6 +62,7 @@ class Life:
         self.bucket = start_bucket(story, self.first)
         self.writer = None
         self.discarded = set()  # the acknowledged keys that a restore has dropped on purpose
+        self.retried = set()  # the put that spanned a restore may be in the logs of both clusters
         self.undo_commands = []
 
     def check(self):
@@ -72,7 +73,8 @@ class Life:
             expect(earlier < later, "the revision fell from", earlier, "to", later)
         for host in self.hosts:
             missing = written.keys() - set(host.run("phalanx scan -prefix shop/log/ -timeout 60s").split())
-            expect(missing == self.discarded, host.name, "differs in", missing ^ self.discarded)
+            expect(missing <= self.discarded, host.name, "has lost", missing - self.discarded)
+            expect(self.discarded - missing <= self.retried, host.name, "still has", self.discarded - missing)
             expect(host.run("systemctl show -P NRestarts phalanx") == "0\n", host.name, "has crashed")
 
     def written_after(self, revision):
@@ -201,6 +203,7 @@ def undo_the_restore(life):
         for host, command in zip(life.hosts, life.undo_commands, strict=True):
             host.run(command)
         life.discarded = life.written_after(max(map(life.writer.acknowledged().get, life.discarded)))
+    life.retried = {min(life.discarded, key=life.writer.acknowledged().get)}
 
 
 def shrink(life):
