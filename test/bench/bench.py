@@ -10,6 +10,7 @@ import sys
 import tempfile
 import time
 
+import across_members
 import backup_cost
 import beside_etcd
 import cores
@@ -83,7 +84,8 @@ def main():
     programs = Programs(build / "bin", folder)
     keys = number("BENCH_KEYS", 100000)
     parts = os.environ.get("BENCH_PARTS", "ratios etcd go-client cores bulk consensus throughput footprint cluster "
-                                          "backup large neighbors grpc-io pipeline value-cost distant").split()
+                                          "backup large neighbors grpc-io pipeline value-cost distant across-members "
+                                          "fleet").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -95,11 +97,16 @@ def main():
         if "go-client" in parts:
             go_client.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
                               seconds=number("BENCH_SECONDS", 3.0))
+        if "across-members" in parts:
+            across_members.measure(programs, results, rounds=number("BENCH_PAIRS", 8),
+                                   seconds=number("BENCH_SECONDS", 3.0))
         if "distant" in parts:
             distant_clients.measure(programs, results)
         if "cores" in parts:
             cores.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
                           seconds=number("BENCH_SECONDS", 3.0))
+        if "fleet" in parts:
+            run_script(build, "fleet_cost.py")
         if "cities" in parts:
             run_script(build, "cities.py")
         if "bulk" in parts:

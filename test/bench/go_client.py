@@ -36,7 +36,8 @@ def build(programs, name="etcd_load"):
 
 def take(program, cluster, workload, seconds):
     _, op, connections, clients, uses_all = workload
-    members = cluster.members if uses_all else [cluster.wait_for_leader()]
+    leader = cluster.wait_for_leader()
+    members = [leader, *(member for member in cluster.members if uses_all and member is not leader)]
     return json.loads(subprocess.check_output([
         program, "-endpoints", ",".join(member.address for member in members), "-op", op,
         f"-connections={connections}", f"-clients={clients}", f"-seconds={seconds}"]))

@@ -11,10 +11,8 @@ export BENCH_PAGE=${BENCH_PAGE:-$PWD/docs/benchmarks.md}
 export BENCH_PROGRAMS=${BENCH_PROGRAMS:-build/dist/root/bin}
 export BENCH_ROUNDS=${BENCH_ROUNDS:-3} BENCH_SECONDS=${BENCH_SECONDS:-1} BENCH_KEYS=${BENCH_KEYS:-50000}
 export BENCH_VERSIONS=${BENCH_VERSIONS:-150000} BENCH_FAILOVERS=${BENCH_FAILOVERS:-3}
-cmake --build build/dist/cmake --target echo_server
-export BENCH_ECHO=$PWD/build/dist/cmake/bin/echo_server
 failed=
-for part in ${BENCH_PARTS:-ratios echo etcd cores go-client distant cities bulk pipeline kubernetes-table}; do
+for part in ${BENCH_PARTS:-ratios etcd cores go-client across-members distant cities bulk pipeline kubernetes-table}; do
     BENCH_PARTS=$part test/bench/run.sh || failed+=" $part"
     echo "bench: $part ended after $SECONDS s in all"
 done

@@ -224,7 +224,7 @@ def measure(part, programs, results, **options):
         compare(programs, results, commands={"Phalanx": ours, "etcd": ["etcd"]}, **options).publish()
     elif part == "echo":
         rows = [row for row in ROWS if row.inflight > 1 and not row.is_secure and not row.uses_follower]
-        compare(programs, results, commands={"echo server": None, "etcd": ["etcd"]}, rows=rows, **options).publish()
+        compare(programs, results, commands={"echo server": None, "etcd": ["etcd"]}, rows=rows, **options).print()
     elif b"gRPC 1.51" in subprocess.check_output([ours[0], "--version"]):
         print("bench: this gRPC has one I/O path; `make bench-dist` compares the two of the release build")
     else:

@@ -6,7 +6,7 @@
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
 #   BENCH_LEASE_KEYS=1500000         of the lease that is revoked
 #   BENCH_PARTS="ratios etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors
-#                grpc-io pipeline value-cost distant kubernetes"
+#                grpc-io pipeline value-cost distant across-members fleet kubernetes"
 #                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
@@ -20,9 +20,12 @@
 #                when asked for
 #   etcd         three nodes beside three of etcd: latency, memory, starts and failover
 #   go-client    the workloads of etcd's performance page, with etcd's Go client; needs Go
+#   across-members   put to event at a follower, and lock handovers, in paired rounds beside etcd; needs Go
 #   distant      puts of one client at a round trip of 200 ms, beside etcd; needs Go
 #   cores        CPU time per request by thread, with 1 to 8 gRPC threads, and the model for more cores
 #   bulk         watch fan-out, a compaction under load, and the revocation of a large lease
+#   fleet        five emulated regions: the leader's CPU time under 100 idle mirrors and 50 services, relative to
+#                the previous release; needs root
 #   cities       latency from five emulated cities; needs root. Only when asked for
 #   kubernetes-table   one run of the main phases of the part kubernetes. Only when asked for
 #   consensus    the engine alone
