@@ -44,7 +44,7 @@ static const struct rpc__method methods[] = {
      .on_call = rpc__kv_on_call, .flags = RPC__PIPELINED,
      .codec = CODEC(.decode = rpc__etcd_decode_revoke, .encode = rpc__etcd_encode_header)},
     {"/etcdserverpb.Lease/LeaseKeepAlive", RPC__BIDI_STREAM, RPC__BY_REQUEST, 4 * KIB,
-     .on_call = rpc__etcd_keep_alive_on_call, .flags = RPC__PIPELINED,
+     .on_call = rpc__etcd_keep_alive_on_call, .flags = RPC__PIPELINED | RPC__UNHURRIED,
      .codec = CODEC(.decode = rpc__etcd_decode_keep_alive, .encode = rpc__etcd_encode_keep_alive)},
     {"/etcdserverpb.Lease/LeaseTimeToLive", RPC__UNARY, RPC__BY_REQUEST, RPC__LARGE,
      .on_call = rpc__kv_on_call, .flags = RPC__PIPELINED,

@@ -48,6 +48,7 @@ _Static_assert(RPC__PACKET_BYTES_MAX + RPC__FRAME_BYTES_MAX <= LARGE_MESSAGE_BYT
 #define RPC__HELD_BYTES_MAX (4 * MIB)
 
 struct rpc__out_frame {
+    bool needs_probe; /* its loss must be noticed soon: see link_path.c */
     STAILQ_ENTRY(rpc__out_frame) next;
     grpc_slice slice;
 };
@@ -111,8 +112,8 @@ struct rpc_link {
     struct rpc__job answers_job;
     bool has_new_answers; /* `answers_job` is to run */
     struct rpc__timer probe;
-    uint64_t probe_ms; /* 0: the peer is near, and gets no probes */
-    bool is_probe_last;
+    uint64_t probe_ms;       /* 0: the peer is near, and gets no probes */
+    atomic_bool needs_probe; /* after the frames that have left since the last send ended */
     uint64_t tuned_at_ms;
     uint64_t silent_ms; /* dialled: since the last message, as counted by the dial's timer */
 

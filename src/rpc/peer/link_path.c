@@ -14,7 +14,8 @@
 
 static void send_probe(struct rpc__timer *timer) {
     struct rpc_link *link = CONTAINER_OF(timer, struct rpc_link, probe);
-    link->is_probe_last = rpc__link_queue(link, grpc_empty_slice(), RPC__URGENT) == STATUS_OK;
+    enum status status = rpc__link_queue(link, grpc_empty_slice(), RPC__URGENT);
+    (void)status; /* a full queue needs none */
 }
 
 void rpc__link_path_tune(struct rpc_link *link) {
@@ -26,9 +27,8 @@ void rpc__link_path_tune(struct rpc_link *link) {
 }
 
 void rpc__link_path_sent(struct rpc_link *link) {
-    if (link->probe_ms > 0 && !link->is_probe_last)
+    if (link->probe_ms > 0 && atomic_exchange(&link->needs_probe, false))
         rpc__timer_set(link->queue, &link->probe, link->probe_ms);
-    link->is_probe_last = false;
     if (rpc_link_lacks_bbr(link) && clock_ms() >= link->tuned_at_ms + RETUNE_MS)
         rpc__link_path_tune(link);
 }

@@ -28,6 +28,10 @@
  * stands still. */
 #define EXPIRY_MS 100
 
+static bool needs_probe(const struct rpc_call *call) {
+    return !(call->method->flags & RPC__UNHURRIED);
+}
+
 /* ---- This node asks -------------------------------------------------------------------------- */
 
 struct rpc__asked {
@@ -75,6 +79,7 @@ enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call, uint6
     asked->is_large = rpc_link_request_is_large(call);
     asked->deadline_ms = clock_ms() + timeout_ms;
     struct rpc__out_frame *frame = rpc__out_frame_new(encode_request(call, asked->id, timeout_ms));
+    frame->needs_probe = needs_probe(call);
     pthread_mutex_lock(&link->lock);
     bool is_short = !asked->is_large && link->out[RPC__SHORT].bytes < RPC__BULK_BYTES_MAX;
     enum status status = rpc__link_put(link, frame, is_short ? RPC__SHORT : RPC__BULK);
@@ -219,6 +224,7 @@ void rpc__link_end_asked(struct rpc_link *link) {
 struct question {
     struct rpc_link *link;
     uint64_t id;
+    bool needs_probe;
     size_t caller_len;
     uint8_t caller[];
 };
@@ -230,9 +236,11 @@ static void send_later(struct rpc__job *job) {
     rpc__link_unref(link);
 }
 
-static void put_answer(struct rpc_link *link, const struct rpc__pipelined_response *answer,
-                       enum rpc__out_kind kind) {
+static void put_answer(const struct question *question,
+                       const struct rpc__pipelined_response *answer, enum rpc__out_kind kind) {
     struct rpc__out_frame *frame = rpc__out_frame_new(rpc__response_frame_encode(answer));
+    struct rpc_link *link = question->link;
+    frame->needs_probe = question->needs_probe;
     pthread_mutex_lock(&link->lock);
     enum status status = rpc__link_put(link, frame, kind);
     pthread_mutex_unlock(&link->lock);
@@ -248,11 +256,11 @@ static void put_answer(struct rpc_link *link, const struct rpc__pipelined_respon
     rpc__queue_run_later(link->queue, &link->answers_job);
 }
 
-static void put_pieces(struct rpc_link *link, struct rpc__pipelined_response *answer,
+static void put_pieces(const struct question *question, struct rpc__pipelined_response *answer,
                        struct bytes message) {
     enum rpc__out_kind kind = message.len <= RPC__SHORT_BYTES_MAX ? RPC__SHORT : RPC__ANSWERS;
     while (message.len > PIECE_BYTES_MAX) {
-        put_answer(link,
+        put_answer(question,
                    &(struct rpc__pipelined_response){
                        .id = answer->id,
                        .message = bytes_of(message.data, PIECE_BYTES_MAX),
@@ -262,7 +270,7 @@ static void put_pieces(struct rpc_link *link, struct rpc__pipelined_response *an
         message = bytes_of(message.data + PIECE_BYTES_MAX, message.len - PIECE_BYTES_MAX);
     }
     answer->message = message;
-    put_answer(link, answer, kind);
+    put_answer(question, answer, kind);
 }
 
 static void on_answer(void *asker, const struct rpc__answer *answer) {
@@ -277,7 +285,7 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
     };
     if (answer->detail != NULL)
         forwarded.detail = bytes_of_text(answer->detail);
-    put_pieces(question->link, &forwarded, rpc__slice_bytes(&answer->body));
+    put_pieces(question, &forwarded, rpc__slice_bytes(&answer->body));
     grpc_slice_unref(answer->body);
     rpc__link_unref(question->link);
     free(question);
@@ -313,6 +321,7 @@ void rpc__link_take_request(struct rpc_link *link, const struct rpc__pipelined_r
         rpc__call_inside(link->queue, rpc__route_find(link->server, request->method), NULL, message,
                          on_answer, question);
     grpc_slice_unref(message);
+    question->needs_probe = needs_probe(call);
     call->is_forwarded = true;
     if (link->endpoint == NULL || atomic_load(&link->node.is_trusted))
         rpc__sender_take(call, request->sender);

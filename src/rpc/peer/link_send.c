@@ -27,6 +27,7 @@ struct rpc__out_frame *rpc__out_frame_new(grpc_slice slice) {
     struct rpc__out_frame *frame = malloc(sizeof *frame);
     CHECK(frame != NULL);
     frame->slice = slice;
+    frame->needs_probe = !GRPC_SLICE_IS_EMPTY(slice);
     return frame;
 }
 
@@ -158,6 +159,8 @@ grpc_byte_buffer *rpc__link_take_frames(struct rpc_link *link) {
         has_long = has_long || queue >= &link->out[RPC__BULK];
         struct rpc__out_frame *frame = take_frame(link, queue);
         grpc_slice_buffer_add(slices, frame->slice); /* takes it */
+        if (frame->needs_probe)
+            atomic_store_explicit(&link->needs_probe, true, memory_order_relaxed);
         free(frame);
         queue = next_queue(link);
     } while (queue != NULL && fits(queue, slices));

@@ -37,6 +37,8 @@ enum rpc__method_flag {
     RPC__AUDITED = 1 << 6,
     /* Its handler may pass it to rpc__call_relay(), so a peer listener accepts it from nodes. */
     RPC__RELAYED = 1 << 7,
+    /* Frequent, and with seconds to spare: a distant link sends no tail probe after it. */
+    RPC__UNHURRIED = 1 << 8,
 };
 
 /* Size limits: for requests without keys and values, and for those with them. The latter stands for
