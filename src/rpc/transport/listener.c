@@ -37,7 +37,7 @@
 #define RETRY_MS 10
 
 /* While clients wait, the handshakes in progress are checked at this interval. */
-#define HANDSHAKES_POLL_MS 1
+#define HANDSHAKES_POLL_MS 2
 
 /* A connection that has not said enough yet, or that waits for its TLS handshake. */
 struct newcomer {

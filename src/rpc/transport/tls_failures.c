@@ -154,7 +154,8 @@ static void on_freed(void *ssl, void *value, CRYPTO_EX_DATA *data, int index, lo
     (void)ssl, (void)data, (void)index, (void)number, (void)pointer;
     if (handshake != NULL)
         rpc__tls_report(handshake->address,
-                        "the client gave up: it may not trust this node's certificate",
+                        "the client gave up: it may have reached another node first, or not trust "
+                        "this node's certificate",
                         handshake->outcome);
     free(handshake);
 }
