@@ -13,13 +13,16 @@
 #define PROMPT_CONNECTIONS 3
 #define CONNECTIONS_MAX 6
 
-/* How long a dial may take before the next route is dialed beside it (RFC 8305). A new command gives
- * the routes of its first name less time, so that a nearby node wins. */
-#define STAGGER_MS UINT64_C(500)
-#define FIRST_STAGGER_MS UINT64_C(200)
+/* How long a dial may take before the next route is dialed beside it (RFC 8305). A new command
+ * gives the routes of its first name less time, so that a nearby node wins. Running commands
+ * reconnect in crowds, so they wait for the three round trips to the most distant node. */
+#define STAGGER_MS 500
+#define FIRST_STAGGER_MS 200
+#define CROWD_STAGGER_MS 1000
 
-/* One pass over the dials in progress takes this long. gRPC can wait for only one at a time. */
-#define PASS_MS 40
+/* gRPC can wait for only one dial at a time, so the others are polled, less often as time passes. */
+#define POLL_MS_MIN 20
+#define POLL_MS_MAX 200
 
 /* At most this long after it has left its first address, a command tries it again. */
 #define RETURN_MS 20000
@@ -78,9 +81,13 @@ static uint64_t retry_ms(const struct cli_pool *pool) {
 
 struct census {
     size_t open_count;
-    size_t dialing_count;
-    const struct connection *newest; /* NULL: none is open */
+    const struct connection *newest_dial; /* NULL: none is in progress */
+    const struct connection *newest;      /* NULL: none is open */
 };
+
+static bool is_newer(const struct connection *c, const struct connection *other) {
+    return other == NULL || c->dialed_at_ms >= other->dialed_at_ms;
+}
 
 static struct census take_census(const struct cli_pool *pool) {
     struct census census = {0};
@@ -88,9 +95,9 @@ static struct census take_census(const struct cli_pool *pool) {
         if (c->state == CLOSED)
             continue;
         census.open_count++;
-        if (is_dialing(c))
-            census.dialing_count++;
-        if (census.newest == NULL || c->dialed_at_ms >= census.newest->dialed_at_ms)
+        if (is_dialing(c) && is_newer(c, census.newest_dial))
+            census.newest_dial = c;
+        if (is_newer(c, census.newest))
             census.newest = c;
     }
     return census;
@@ -208,6 +215,12 @@ static bool should_leave(void *context) {
 
 /* ---- Connecting ------------------------------------------------------------------------------ */
 
+static uint64_t stagger_ms(const struct cli_pool *pool) {
+    if (keeps_running(pool) && pool->has_connected)
+        return least(CROWD_STAGGER_MS, pool->timeout_ms / 3);
+    return least(STAGGER_MS, pool->timeout_ms / 5);
+}
+
 static uint64_t next_dial_at_ms(const struct cli_pool *pool, const struct cli_route *route) {
     const struct census census = take_census(pool);
     const struct connection *newest = census.newest;
@@ -216,8 +229,7 @@ static uint64_t next_dial_at_ms(const struct cli_pool *pool, const struct cli_ro
     if (!pool->has_connected && route->index == 0 && census.open_count < CONNECTIONS_MAX)
         return newest->dialed_at_ms + least(FIRST_STAGGER_MS, pool->timeout_ms / 10);
     if (census.open_count < PROMPT_CONNECTIONS)
-        return is_dialing(newest) ? newest->dialed_at_ms + least(STAGGER_MS, pool->timeout_ms / 5)
-                                  : 0;
+        return is_dialing(newest) ? newest->dialed_at_ms + stagger_ms(pool) : 0;
     if (keeps_running(pool))
         return newest->replace_at_ms;
     return least(newest->replace_at_ms, newest->dialed_at_ms + pool->timeout_ms / 10);
@@ -234,7 +246,7 @@ static void dial_if_due(struct cli_pool *pool) {
 static struct connection *find_retry(struct cli_pool *pool) {
     struct connection *next = NULL;
     for (struct connection *c = pool->connections; c < end_of(pool); c++) {
-        if (is_dialing(c) && clock_ms() < c->dialed_at_ms + 2 * STAGGER_MS)
+        if (is_dialing(c) && clock_ms() < c->dialed_at_ms + stagger_ms(pool) + STAGGER_MS)
             return NULL;
         if (c->state == FAILED && (next == NULL || c->retry_at_ms < next->retry_at_ms))
             next = c;
@@ -250,14 +262,15 @@ static void close_rivals(struct cli_pool *pool, const struct connection *winner)
             disconnect(pool, c);
 }
 
-/* Gives each dial `wait_ms`, until one ends. */
+/* Polls the dials until one has ended, and waits `wait_ms` for the newest. */
 static enum rpc_connection advance_all(struct cli_pool *pool, uint64_t wait_ms,
                                        struct rpc_outcome *ret_outcome) {
+    const struct connection *newest = take_census(pool).newest_dial;
     for (struct connection *c = pool->connections; c < end_of(pool); c++) {
         const struct cli_route route = c->route;
         if (c->state == FAILED && !rpc_client_is_still_connected(c->client))
             disconnect(pool, c);
-        if (!advance(pool, c, wait_ms, ret_outcome)) {
+        if (!advance(pool, c, c == newest ? wait_ms : 0, ret_outcome)) {
             pool->reported = route;
             return RPC_DISCONNECTED;
         }
@@ -278,10 +291,10 @@ static enum rpc_connection take_step(struct cli_pool *pool, struct rpc_outcome *
     pool->current = find_retry(pool);
     if (pool->current != NULL)
         return RPC_CONNECTED;
-    size_t dialing_count = take_census(pool).dialing_count;
-    if (dialing_count > 0)
-        return advance_all(pool, PASS_MS / dialing_count, ret_outcome);
-    (void)poll(NULL, 0, PASS_MS);
+    uint64_t wait_ms = least(POLL_MS_MIN + outage_ms(pool) / 10, POLL_MS_MAX);
+    if (take_census(pool).newest_dial != NULL)
+        return advance_all(pool, wait_ms, ret_outcome);
+    (void)poll(NULL, 0, (int)wait_ms);
     return RPC_CONNECTING;
 }
 
@@ -345,7 +358,7 @@ void cli_pool_fail(struct cli_pool *pool, enum rpc_code code) {
 }
 
 bool cli_pool_has_untried(const struct cli_pool *pool) {
-    return take_census(pool).dialing_count > 0 || cli_routes_has_untried(&pool->routes);
+    return take_census(pool).newest_dial != NULL || cli_routes_has_untried(&pool->routes);
 }
 
 void cli_pool_start_over(struct cli_pool *pool) {
