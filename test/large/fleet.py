@@ -63,7 +63,7 @@ class Fleet:
     def __init__(self, story, mirrors, services, cli=CLI, server=SERVER):
         self.story, self.cli = story, cli
         self.machines = {region: self._cgroup(region, ordered("VM_MEMORY_MB"), 100) for region in ADDRESSES}
-        self.hosts = self._cgroup("clients", 8192, 20)
+        self.hosts = self._cgroup("clients", 8192, 50)
         self.hosts.throttle(1.2)
         self._issue_certificate()
         self.mesh = Mesh(story, {region: self._settings(region, server) for region in ADDRESSES},
@@ -114,16 +114,17 @@ class Fleet:
     # ---- Clients
 
     def _command(self, region, words):
-        return [*self.hosts.under, "ip", "netns", "exec", f"{self.mesh.name}-{region}", self.cli, *map(str, words)]
+        return ["ip", "netns", "exec", f"{self.mesh.name}-{region}", self.cli, *map(str, words)]
 
     def start(self, region, *words):
         with open(self.story.directory / f"clients-{region}.log", "ab") as log:
-            process = subprocess.Popen(self._command(region, words), env=self.environment, stdin=subprocess.DEVNULL,
-                                       stdout=log, stderr=log)
+            process = subprocess.Popen([*self.hosts.under, *self._command(region, words)], env=self.environment,
+                                       stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.story.at_end(lambda: (process.kill(), process.wait()))
         time.sleep(0.05)  # real hosts do not renew in step
 
     def run(self, region, *words):
+        """Outside the cgroup, because entering one blocks the creation of threads on the whole machine."""
         return subprocess.run(self._command(region, words), env=self.environment, capture_output=True, text=True,
                               check=False)
 
