@@ -1,6 +1,6 @@
 /* Runs a command line: checks it against the table of commands, and calls the command. */
-#include "phalanx/commands.h"
 #include "phalanx/client/login.h"
+#include "phalanx/commands.h"
 #include "phalanx/context.h"
 #include "phalanx/import/export.h"
 #include "phalanx/output/output.h"
@@ -44,7 +44,8 @@ static enum cli_exit run_none(const struct cli_flags *flags, const char *const *
 }
 
 static bool flags_fit(const struct cli_command *command, const struct cli_flags *flags) {
-    if ((flags->given & CLI_FLAG_BIT(CLI_FLAG_HEX)) == 0 || (flags->given & CLI_FLAG_BIT(CLI_FLAG_BASE64)) == 0)
+    if ((flags->given & CLI_FLAG_BIT(CLI_FLAG_HEX)) == 0 ||
+        (flags->given & CLI_FLAG_BIT(CLI_FLAG_BASE64)) == 0)
         return true;
     cli_error("%s: give either -hex or -base64, not both", command->name);
     return false;

@@ -41,9 +41,12 @@ def takes_names_and_reports_a_member_that_is_down(story):
 
 @test
 def needs_the_role_root(story):
-    server = story.server(INITIAL_ROOT_PASSWORD="the password").start()
+    server = story.server().start()
     sh = Shell(server.address)
-    sh.ok("user", "add", "ann:secret", "-user", "root:the password")
+    sh.ok("user", "add", "ann:secret")
+    sh.ok("user", "add", "root:the password")
+    sh.ok("user", "grant", "root", "root")
+    sh.ok("auth", "enable")
     sh.fails(1, "defrag", "-user", "ann:secret", says=["the role root"])
     sh.ok("defrag", "-user", "root:the password")
     expect(copies(server) == 1)

@@ -121,7 +121,7 @@ def scans_thousands_of_keys(story):
            == b"key/000100\nkey/000101\nkey/000102\n")
     expect(sh.ok("scan", "key/004999") == b"key/004999\t" + values[-1] + b"\nkez\toutside\n")
     expect(len(sh.ok("scan", "-keys-only").splitlines()) == count + 1)
-    piped = subprocess.run(["bash", "-c", f"'{CLI}' scan | head -n 3; echo ${{PIPESTATUS[0]}}"],
+    piped = subprocess.run(["bash", "-c", '"$0" scan | head -n 3; echo ${PIPESTATUS[0]}', CLI],
                            env={**os.environ, "PHALANX_ADDR": server.address}, capture_output=True,
                            timeout=120, check=True)
     expect(len(piped.stdout.splitlines()) == 4 and piped.stderr == b"", "a pipe that closes:", piped)
