@@ -13,6 +13,7 @@
 
 static enum status give_up(struct server *s, bool removes_older) {
     char name[STORE_ASIDE_NAME_BYTES] = "";
+    store_directory_trim(s->directory);
     enum status status = store_directory_give_up(s->directory, removes_older, name);
     if (status == STATUS_OK)
         log_warn("this node's data was set aside; it rejoins its cluster as a new node",
@@ -22,6 +23,7 @@ static enum status give_up(struct server *s, bool removes_older) {
 
 static enum status set_aside(struct server *s) {
     char name[STORE_ASIDE_NAME_BYTES] = "";
+    store_directory_trim(s->directory);
     enum status status = store_directory_set_aside(s->directory, name);
     if (status == STATUS_OK && *name)
         log_warn("set aside the contents of the data directory: this is a new node now",

@@ -1,4 +1,5 @@
 /* Tells the lifecycle what the data directory holds, and changes the directory as it asks. */
+#include "base/text.h"
 #include "os/logger.h"
 #include "recovery/recovery.h"
 #include "server/internal.h"
@@ -33,6 +34,22 @@ static bool is_alone(const struct settings *given) {
     return settings_is_alone(&settings);
 }
 
+/* --rejoin keeps the old data, so the disk must hold the cluster's state beside it. */
+static enum status check_rejoin_space(struct server *s, struct failure *failure) {
+    char size[TEXT_SIZE_BYTES];
+    uint64_t missing_bytes =
+        store_directory_missing_bytes(s->directory, s->settings->log_reserve_bytes +
+                                                        s->settings->state_reserve_bytes);
+    if (missing_bytes == 0)
+        return STATUS_OK;
+    return FAILURE(
+        failure, STATUS_DISK_FULL,
+        "--rejoin needs %s more disk space for a second copy of the state, and has moved "
+        "nothing. Extend the volume or remove old aside-* folders; or, if the other "
+        "members are healthy, delete %s/state* and repeat the start",
+        text_print_size(size, missing_bytes), s->settings->data_dir);
+}
+
 void server__survey_directory(struct server *s) {
     struct lifecycle_config config = server__lifecycle_config(s->settings);
     struct node_directory found;
@@ -41,12 +58,15 @@ void server__survey_directory(struct server *s) {
     if (status == STATUS_OK)
         status = recovery_survey(s->settings->data_dir, wal_dir_of(s->settings), config.flags,
                                  &found, &failure);
+    config.is_alone = is_alone(s->settings);
+    if (status == STATUS_OK && (config.flags & ~found.record.obeyed_flags & NODE_FLAG_REJOIN) &&
+        !config.is_alone && !found.has_unfinished_aside)
+        status = check_rejoin_space(s, &failure);
     if (status != STATUS_OK) {
         server__refuse_directory(s, status, failure.text);
         return;
     }
     log_ignored(config.flags & found.record.obeyed_flags);
-    config.is_alone = is_alone(s->settings);
     server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_DIRECTORY_OPENED,
                                              .directory = {&found, &config}});
 }

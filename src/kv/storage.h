@@ -104,11 +104,15 @@ struct kv_room {
     uint64_t contiguous_bytes; /* state only: space at the end of the file, for any value size */
     uint64_t used_bytes;       /* state only: bytes in pages that hold records */
     uint64_t quota_bytes;      /* the limit for `used_bytes`; 0: none */
-    /* The state reports these only once it uses KV_ROOM_NEAR_QUOTA_PERCENT of its quota. */
+    uint64_t disk_bytes;       /* state only: its file plus the disk's free space; 0: unknown */
+    uint64_t reserve_bytes;    /* state only: the part of that which is kept for a full disk */
+    uint64_t free_page_bytes;  /* state only: the part of that in free pages of the file */
+    /* The state estimates its fragmentation only from one of the two percentages below. */
     uint64_t fragmented_bytes; /* about how much of `used_bytes` a defragmentation would free */
     bool has_space_for_copy;   /* the disk can hold a defragmented copy without filling up */
 };
 
 #define KV_ROOM_NEAR_QUOTA_PERCENT 90
+#define KV_ROOM_NEAR_DISK_PERCENT 33 /* of `disk_bytes` without the reserve */
 
 #endif

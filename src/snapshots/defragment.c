@@ -183,7 +183,7 @@ static enum status replace_state(struct job *job) {
         free_old_file(job);
         log_info("state defragmented", log_u64("old_file_bytes", old_bytes),
                  log_u64("file_bytes", store_state_file_bytes(job->copy)),
-                 log_text("cause", job->call ? "request" : "quota"));
+                 log_text("cause", job->call ? "request" : "space"));
     }
     state_release(s->config.states, job->old);
     snapshots__leave(s, SNAPSHOTS_RECEIVED);

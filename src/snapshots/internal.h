@@ -5,6 +5,7 @@
 #include "snapshots/snapshots.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 /* Between nodes at one time, in both directions together; of these, one is received, as a node has
  * one state. And to clients; each holds a read transaction on the state. */
@@ -33,6 +34,8 @@ struct snapshots {
     raft_id senders[2 * MEMBERS_MAX]; /* whose snapshots are accepted */
     size_t sender_count;              /* 0: everybody's */
     size_t counts[SNAPSHOTS_KINDS];
+    bool has_copied; /* a job has left the slot SNAPSHOTS_RECEIVED since snapshots_take_copied() */
+    _Atomic raft_index unfit_index; /* of the last snapshot that lacked disk space; 0: none */
     bool is_stopping;
     LIST_HEAD(, sending) sendings;
 };

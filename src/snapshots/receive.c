@@ -13,6 +13,7 @@ struct receiving {
     struct replica_install install; /* first: the replica returns a pointer to it */
     struct snapshots *snapshots;
     struct rpc_incoming *incoming;
+    raft_index announced_index;
     struct store_install *build; /* while it is received */
     struct store_state *state;   /* opened, once it is the current one */
     struct log_job job;
@@ -64,12 +65,51 @@ static enum status offer(struct receiving *r) {
     return status;
 }
 
-static void *run_receiving(void *context) {
-    struct receiving *r = context;
+/* ---- Disk space ------------------------------------------------------------------------------ */
+
+static void lend(void *state) {
+    store_state_lend_space(state);
+}
+
+static void reclaim(void *state) {
+    store_state_reclaim_space(state);
+}
+
+static void call_with_state(struct snapshots *t, void (*function)(void *state)) {
+    struct state_ref *held = state_hold(t->config.states);
+    state_writer_call(t->config.state_writer, function, held->store);
+    state_release(t->config.states, held);
+}
+
+/* A snapshot does not announce its size. If one did not fit, the old state lends its free pages and
+ * its reserve to the next. */
+static enum status receive(struct receiving *r) {
     struct snapshots *t = r->snapshots;
+    bool is_borrowing = t->config.states && t->unfit_index != 0;
+    if (is_borrowing)
+        call_with_state(t, lend);
     enum status status = build_state(r);
     if (status == STATUS_OK)
         status = offer(r);
+    if (status != STATUS_OK && is_borrowing)
+        call_with_state(t, reclaim);
+    if (status == STATUS_DISK_FULL)
+        t->unfit_index = r->announced_index;
+    else if (status == STATUS_OK)
+        t->unfit_index = 0;
+    return status;
+}
+
+bool snapshots_lack_space(const struct snapshots *t, raft_index applied_index) {
+    return t->unfit_index > applied_index;
+}
+
+/* ---- Received -------------------------------------------------------------------------------- */
+
+static void *run_receiving(void *context) {
+    struct receiving *r = context;
+    struct snapshots *t = r->snapshots;
+    enum status status = receive(r);
     if (status == STATUS_STALE) /* this node's own state is as new */
         status = STATUS_OK;
     if (status != STATUS_OK)
@@ -135,6 +175,7 @@ void snapshots_receive(void *snapshots, struct rpc_incoming *incoming,
     CHECK(r);
     r->snapshots = t;
     r->incoming = incoming;
+    r->announced_index = head->index;
     r->install.event.kind = REPLICA_INSTALL;
     r->install.generation = next_generation(t);
     if (snapshots__start(run_receiving, r) == STATUS_OK)

@@ -31,6 +31,7 @@ void snapshots__leave(struct snapshots *t, enum snapshots_kind kind) {
     CHECK(pthread_mutex_lock(&t->mutex) == 0);
     CHECK(t->counts[kind] > 0);
     t->counts[kind]--;
+    t->has_copied |= kind == SNAPSHOTS_RECEIVED;
     CHECK(pthread_cond_broadcast(&t->changed) == 0);
     CHECK(pthread_mutex_unlock(&t->mutex) == 0);
 }
@@ -92,6 +93,14 @@ bool snapshots_is_busy(struct snapshots *t) {
     bool is_so = is_busy(t);
     CHECK(pthread_mutex_unlock(&t->mutex) == 0);
     return is_so;
+}
+
+bool snapshots_take_copied(struct snapshots *t) {
+    CHECK(pthread_mutex_lock(&t->mutex) == 0);
+    bool has_copied = t->has_copied || t->counts[SNAPSHOTS_RECEIVED] > 0;
+    t->has_copied = false;
+    CHECK(pthread_mutex_unlock(&t->mutex) == 0);
+    return has_copied;
 }
 
 void snapshots_free(struct snapshots *t) {

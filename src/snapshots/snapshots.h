@@ -81,6 +81,13 @@ void snapshots_defragment(void *snapshots, struct rpc_call *call);
  * disk gets full. STATUS_OVERLOAD, STATUS_NO_MEMORY: it was not started. */
 MUST_USE enum status snapshots_reclaim(void *snapshots);
 
+/* Whether a defragmentation or a peer's snapshot has used disk space since the last call. */
+bool snapshots_take_copied(struct snapshots *snapshots);
+
+/* Whether a peer's snapshot has failed for lack of disk space, and a node that has applied
+ * `applied_index` still needs it. From any thread. */
+bool snapshots_lack_space(const struct snapshots *snapshots, raft_index applied_index);
+
 /* ---- Sent ------------------------------------------------------------------------------------ */
 
 /* From the loop: send the state on disk to a peer's address (NULL: unknown). `transfer` comes back

@@ -12,12 +12,12 @@
 struct store_defragment;
 
 /* Whether the disk has space for a copy of `state`, or for the rest of a running one, and for the
- * writes that arrive meanwhile. From the thread that flushes. */
+ * writes that arrive meanwhile. Counts what the old file can lend. From the thread that flushes. */
 bool store_defragment_fits(const struct store_state *state);
 
 /* Borrows the directory and `state`, which is of `generation`. No snapshot may be installed until
- * store_defragment_free(). If the disk has no space for the copy, the free pages of the old file
- * are returned to the file system first.
+ * store_defragment_free(). If the disk has little space for the copy, the free pages and the
+ * reserve of the old file are returned to the file system first.
  *
  * STATUS_DISK_FULL  even that would not be enough.
  * STATUS_IO, STATUS_NO_MEMORY */

@@ -51,6 +51,14 @@ const char *store_directory_problem(const struct store_directory *directory);
 MUST_USE enum status store_directory_set_aside(struct store_directory *directory,
                                                char ret_name[STORE_ASIDE_NAME_BYTES]);
 
+/* Before a closed state is set aside or replaced: if the disk is short of space, returns the state's
+ * free pages and reserves to the file system. A corrupt state stays as it is. */
+void store_directory_trim(struct store_directory *directory);
+
+/* The disk space that a copy of the closed state and `reserve_bytes` would lack after
+ * store_directory_trim(). 0: they fit, or there is no valid state to measure. */
+uint64_t store_directory_missing_bytes(struct store_directory *directory, uint64_t reserve_bytes);
+
 /* store_directory_set_aside() for data that the node gives up by itself. With `removes_older`, the
  * folders of earlier such calls are deleted. Set it only if the node has been in sync since then:
  * otherwise they may hold the only copy. */
@@ -345,6 +353,11 @@ size_t store_state_grow_reserves(struct store_state *state, size_t bytes);
  * allocates them again when the disk has space. All from the thread that flushes. */
 bool store_state_has_room(struct store_state *state);
 struct kv_room store_state_room(struct store_state *state);
+
+/* Returns the free pages and the reserve to the file system, so that a snapshot can use them; and
+ * allocates them again if that snapshot was not installed. From the thread that flushes. */
+void store_state_lend_space(struct store_state *state);
+void store_state_reclaim_space(struct store_state *state);
 uint64_t store_state_file_bytes(struct store_state *state); /* also from other threads */
 /* The pages that were ever written, and those that hold records now. From any thread. */
 void store_state_size(struct store_state *state, uint64_t *ret_bytes, uint64_t *ret_used_bytes);

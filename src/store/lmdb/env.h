@@ -42,6 +42,8 @@ struct store_env {
     bool is_draft;
     atomic_bool has_holes;  /* free pages may lack disk blocks */
     atomic_bool is_lending; /* and are not to get them back yet */
+    /* Writes need no reserve meanwhile, because the borrower gives up before the disk is full. */
+    atomic_bool is_reserve_waived;
     /* A commit failed, and what is on the disk is unknown. LMDB would continue, as if a later sync
      * could make up for a failed one. We begin no further write. */
     atomic_bool has_failed;
@@ -89,6 +91,8 @@ bool store__env_is_known(const char *path, const struct store_sums *sums, uint64
 
 uint64_t store__env_file_bytes(const struct store_env *env);
 uint64_t store__env_free_bytes(const struct store_env *env); /* what its disk has left */
+uint64_t store__env_disk_bytes(const struct store_env *env); /* the sum of those two */
+uint64_t store__env_live_bytes(const struct store_env *env); /* in pages that are in use */
 
 /* The length of the file (0: unknown), the address where it is mapped (found by means of any
  * record; NULL: there is no record), and the size of the map. */

@@ -172,14 +172,26 @@ static enum status find_reusable(struct store_env *env, struct reusable *ret_reu
     return status;
 }
 
-/* ---- Lending space to a defragmentation ---------------------------------------------------- */
+/* ---- Lending space to a second copy -------------------------------------------------------- */
+
+uint64_t store__env_disk_bytes(const struct store_env *env) {
+    return store__env_file_bytes(env) + store__env_free_bytes(env);
+}
+
+uint64_t store__env_live_bytes(const struct store_env *env) {
+    return atomic_load(&env->live_pages) * env->page_bytes;
+}
+
+static uint64_t reserve_in_effect(const struct store_env *env) {
+    return env->is_lending && env->is_reserve_waived ? 0 : env->reserve_bytes;
+}
 
 static void fill_holes(struct store_env *env) {
     struct store_reserve filled;
     if (!env->has_holes || env->is_lending)
         return;
     uint64_t len = store__env_file_len(env);
-    if (len == 0 || store__env_file_bytes(env) + store__env_free_bytes(env) < len ||
+    if (len == 0 || store__env_disk_bytes(env) < len ||
         store__reserve_open(&filled, env->reserve.fd, 0, len) != STATUS_OK)
         return;
     env->reserve.can_allocate = filled.can_allocate;
@@ -251,6 +263,7 @@ static enum status allocate_reserve(struct store_env *env) {
 
 void store__env_reclaim_space(struct store_env *env) {
     env->is_lending = false;
+    env->is_reserve_waived = false;
     (void)allocate_reserve(env);
 }
 
@@ -305,7 +318,7 @@ enum status store__env_make_room(struct store_env *env, const struct store_deman
                                  bool is_essential) {
     uint64_t single_pages = demand->single_pages + PATH_PAGES;
     uint64_t run_pages = demand->run_pages + list_pages(env);
-    uint64_t reserve_pages = env->reserve_bytes / env->page_bytes;
+    uint64_t reserve_pages = reserve_in_effect(env) / env->page_bytes;
     if (is_essential)
         return make_room(env, single_pages, run_pages);
     return make_room(env, single_pages + reserve_pages, run_pages);
@@ -334,14 +347,14 @@ struct kv_room store__env_room(struct store_env *env) {
     uint64_t used = atomic_load(&env->used_pages) * env->page_bytes;
     uint64_t allocated = atomic_load(&env->reserve.allocated);
     uint64_t behind = disk_bytes(env) + (allocated > used ? allocated - used : 0);
-    if (behind >= env->reserve_bytes + PLENTY_BYTES)
+    uint64_t reserve = reserve_in_effect(env);
+    if (behind >= reserve + PLENTY_BYTES)
         return (struct kv_room){0};
     if (!env->has_holes && find_reusable(env, &reusable) != STATUS_OK)
         return (struct kv_room){.bytes = 1, .large_bytes = 1, .contiguous_bytes = 1};
-    return (struct kv_room){.contiguous_bytes = half_beyond(behind, env->reserve_bytes),
-                            .bytes = half_beyond(behind + reusable.pages * env->page_bytes,
-                                                 env->reserve_bytes),
-                            .large_bytes =
-                                half_beyond(behind + reusable.run_pages * env->page_bytes,
-                                            env->reserve_bytes)};
+    return (struct kv_room){
+        .contiguous_bytes = half_beyond(behind, reserve),
+        .bytes = half_beyond(behind + reusable.pages * env->page_bytes, reserve),
+        .large_bytes = half_beyond(behind + reusable.run_pages * env->page_bytes, reserve),
+    };
 }

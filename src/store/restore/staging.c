@@ -171,6 +171,8 @@ enum status store__staging_begin(struct store_directory *directory, bool is_repl
     enum status status = store__aside_check(directory);
     if (status == STATUS_OK)
         status = is_replacing ? remove_staged(directory) : remove_leftovers(directory);
+    if (status == STATUS_OK && is_replacing)
+        store_directory_trim(directory);
     return status == STATUS_OK ? make_folder(directory, STORE_RESTORE_FOLDER) : status;
 }
 

@@ -1,5 +1,6 @@
 #include "store/defragment.h"
 
+#include "base/excess.h"
 #include "os/file_attributes.h"
 #include "os/logger.h"
 #include "store/state/copy.h"
@@ -17,10 +18,14 @@
 /* Steps alternate with the transactions of flushes, and must copy more than those can add. */
 #define STEP_SLICES 3
 
-/* The disk space for writes during a copy: a base, and half of the state up to a maximum. */
+/* The disk space for writes during a copy: a base, plus a share of the copy and the same share of
+ * what remains to be copied, up to a maximum. */
 #define WRITES_BYTES_MIN (16 * MIB)
 #define WRITES_BYTES_MAX (128 * MIB)
-_Static_assert(WRITES_BYTES_MIN >= STORE_COPY_MARGIN_BYTES, "a copy that fits borrows no space");
+#define WRITES_DIVISOR 16
+
+/* Less space is not worth giving up the reserve for. */
+#define LENT_BYTES_MIN (16 * MIB)
 
 #define SHRINK_BYTES ((off_t)(8 * MIB))
 
@@ -41,17 +46,46 @@ void store__defragment_remove(const struct store_directory *directory) {
 
 /* ---- The start ----------------------------------------------------------------------------- */
 
-bool store_defragment_fits(const struct store_state *state) {
-    uint64_t bytes = atomic_load(&state->env->live_pages) * state->env->page_bytes;
-    uint64_t copied = state->copy ? store__env_file_bytes(state->copy->target->env) : 0;
-    uint64_t for_writes = least(WRITES_BYTES_MIN + bytes / 2, WRITES_BYTES_MAX);
-    return store__env_free_bytes(state->env) >= bytes - least(bytes, copied) + for_writes;
+static uint64_t copy_bytes(const struct store_state *state) {
+    return excess(store__env_live_bytes(state->env), state->fragmented_bytes);
 }
 
-static enum status make_space(struct store_env *env) {
-    uint64_t needed = atomic_load(&env->live_pages) * env->page_bytes + STORE_COPY_MARGIN_BYTES;
+/* For the rest of the copy, and for the writes that arrive meanwhile. */
+static uint64_t needed_bytes(const struct store_state *state, uint64_t copied_bytes) {
+    uint64_t rest = excess(copy_bytes(state), copied_bytes);
+    uint64_t for_writes = WRITES_BYTES_MIN + (copy_bytes(state) + rest) / WRITES_DIVISOR;
+    return rest + least(for_writes, WRITES_BYTES_MAX);
+}
+
+/* What the old file may lend without an operator's request. On a disk that is full, another program
+ * may be waiting to take whatever it lends. */
+static uint64_t lendable_bytes(const struct store_env *env) {
+    uint64_t bytes = excess(store__env_file_bytes(env), store__env_live_bytes(env));
+    bool is_disk_full = store__env_free_bytes(env) < STORE_COPY_MARGIN_BYTES;
+    return is_disk_full || bytes < LENT_BYTES_MIN ? 0 : bytes;
+}
+
+static bool fits_with_lent_space(const struct store_state *state) {
+    return store__env_free_bytes(state->env) + lendable_bytes(state->env) >= needed_bytes(state, 0);
+}
+
+bool store_defragment_fits(const struct store_state *state) {
+    if (!state->copy)
+        return fits_with_lent_space(state);
+    uint64_t copied = store__env_file_bytes(state->copy->target->env);
+    return store__env_free_bytes(state->env) >= needed_bytes(state, copied);
+}
+
+/* Writes make the old file grow too, so it lends its space unless there is a reserve to spare. */
+static enum status make_space(struct store_state *state) {
+    struct store_env *env = state->env;
     uint64_t available = store__env_free_bytes(env);
-    return available >= needed ? STATUS_OK : store__env_lend_space(env, needed - available);
+    if (available >= needed_bytes(state, 0) + least(env->reserve_bytes, lendable_bytes(env)))
+        return STATUS_OK;
+    uint64_t missing = excess(copy_bytes(state) + STORE_COPY_MARGIN_BYTES, available);
+    env->is_reserve_waived = fits_with_lent_space(state);
+    enum status status = store__env_lend_space(env, missing);
+    return status == STATUS_DISK_FULL && missing == 0 ? STATUS_OK : status;
 }
 
 static enum status open_target(struct store_defragment *d) {
@@ -78,7 +112,7 @@ static enum status begin(struct store_defragment *d, uint64_t generation) {
     if (status == STATUS_IO && errno == ENOTEMPTY) /* the files of a store are gone */
         status = STATUS_OK;
     if (status == STATUS_OK)
-        status = make_space(d->source->env);
+        status = make_space(d->source);
     return status == STATUS_OK ? open_target(d) : status;
 }
 

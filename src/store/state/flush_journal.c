@@ -63,6 +63,10 @@ void store__journal_close(struct store_journal *journal) {
     journal->fd = 0;
 }
 
+void store__journal_trim(struct store_journal *journal) {
+    (void)!ftruncate(journal->fd, HEAD_BYTES); /* after a failure it only keeps its space */
+}
+
 bool store__journal_has_room(struct store_journal *journal) {
     return store__reserve_extend(&journal->reserve, journal->reserve_bytes, HEAD_BYTES) ==
            STATUS_OK;

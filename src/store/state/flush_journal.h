@@ -32,6 +32,9 @@ MUST_USE enum status store__journal_open(const char *folder, uint64_t reserve_by
                                          struct store_journal *ret_journal);
 void store__journal_close(struct store_journal *journal);
 
+/* Frees the disk space of a journal that no flush needs, before it is closed. */
+void store__journal_trim(struct store_journal *journal);
+
 /* Whether its blocks are allocated; allocates them again when the disk has space. From any
  * thread. */
 bool store__journal_has_room(struct store_journal *journal);

@@ -1,3 +1,4 @@
+#include "base/excess.h"
 #include "os/clock.h"
 #include "os/logger.h"
 #include "os/memory.h"
@@ -300,10 +301,6 @@ void store_state_close(struct store_state *state) {
 
 /* ---- Disk space ---------------------------------------------------------------------------- */
 
-static uint64_t used_bytes(const struct store_state *state) {
-    return atomic_load(&state->env->live_pages) * state->env->page_bytes;
-}
-
 bool store_state_has_room(struct store_state *state) {
     struct store_demand demand = {0};
     return store__env_make_room(state->env, &demand, false) == STATUS_OK &&
@@ -327,13 +324,30 @@ size_t store_state_grow_reserves(struct store_state *state, size_t bytes) {
 
 struct kv_room store_state_room(struct store_state *state) {
     struct kv_room room = store__env_room(state->env);
-    room.used_bytes = used_bytes(state);
+    uint64_t page_bytes;
+    store_state_size(state, &page_bytes, &room.used_bytes);
+    room.free_page_bytes = page_bytes - room.used_bytes;
     room.quota_bytes = state->bytes_max;
-    if (room.used_bytes >= room.quota_bytes / 100 * KV_ROOM_NEAR_QUOTA_PERCENT) {
+    room.disk_bytes = store__env_disk_bytes(state->env);
+    room.reserve_bytes = state->env->reserve_bytes;
+    uint64_t usable_bytes = excess(room.disk_bytes, room.reserve_bytes);
+    if (room.used_bytes >= room.quota_bytes / 100 * KV_ROOM_NEAR_QUOTA_PERCENT ||
+        room.used_bytes >= usable_bytes / 100 * KV_ROOM_NEAR_DISK_PERCENT)
         room.fragmented_bytes = least(store__fragmented_bytes(state), room.used_bytes);
-        room.has_space_for_copy = store_defragment_fits(state);
-    }
+    else
+        state->fragmented_bytes = state->estimate_at_pages = 0;
+    room.has_space_for_copy = store_defragment_fits(state);
     return room;
+}
+
+void store_state_lend_space(struct store_state *state) {
+    enum status status = store__env_lend_space(state->env, 0);
+    if (status != STATUS_OK)
+        log_warn("cannot release the free pages of the state file", log_status("status", status));
+}
+
+void store_state_reclaim_space(struct store_state *state) {
+    store__env_reclaim_space(state->env);
 }
 
 uint64_t store_state_growth_bytes(struct store_state *state) {
