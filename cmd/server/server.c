@@ -192,6 +192,22 @@ static void tell_whom_to_trust(struct server *s) {
     snapshots_trust(s->snapshots, ids, peers_trusted(s->peers, ids));
 }
 
+/* A node that rebuilds its state has no replica, but can lack the space for a snapshot too. */
+static void report_disks(struct server *s, const struct node_report *facts) {
+    struct replica_disks disks = {
+        .has_copied = snapshots_take_copied(s->snapshots),
+        .lacks_snapshot_space = snapshots_lack_space(s->snapshots, s->status.applied_index),
+    };
+    if (s->replica) {
+        disks.peer_disk_bytes = health_peer_disk_bytes(facts, replica_configuration(s->replica));
+        replica_set_disks(s->replica, disks);
+        return;
+    }
+    CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
+    s->status.lacks_snapshot_space = disks.lacks_snapshot_space;
+    CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
+}
+
 /* The modules that decide by the members' digests. They add their conclusions to `facts`. */
 static void steer(struct server *s, struct node_report *facts) {
     if (s->replica) {
@@ -205,6 +221,7 @@ static void steer(struct server *s, struct node_report *facts) {
         replica_set_peer_progress(s->replica, health_peer_progress(facts));
         common_format_update(&s->format, facts, s->replica, s->log_writer);
     }
+    report_disks(s, facts);
     members_place(s->members, facts);
     if (s->backup)
         backup_uploader_report(s->backup, facts);

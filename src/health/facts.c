@@ -76,3 +76,14 @@ bool health_has_fragmenting_peer(const struct node_report *report,
     }
     return false;
 }
+
+uint64_t health_peer_disk_bytes(const struct node_report *report,
+                                const struct raft_configuration *members) {
+    uint64_t bytes = UINT64_MAX;
+    for (size_t i = 0; i < members->count; i++) {
+        const struct node_digest *digest = peer_digest(report, members->members[i].id);
+        if (digest && digest->state_disk_bytes > 0)
+            bytes = least(bytes, digest->state_disk_bytes);
+    }
+    return bytes;
+}

@@ -146,4 +146,8 @@ struct health_space health_cluster_space(const struct node_report *report,
 bool health_has_fragmenting_peer(const struct node_report *report,
                                  const struct raft_configuration *members);
 
+/* The least `state_disk_bytes` that a connected member reports; UINT64_MAX: none does. */
+uint64_t health_peer_disk_bytes(const struct node_report *report,
+                                const struct raft_configuration *members);
+
 #endif

@@ -63,6 +63,43 @@ enum status kv_machine_plan_compaction(struct kv_machine *m, int64_t *searched, 
     return STATUS_OK;
 }
 
+#define SAMPLED_BYTES_MAX (32 * MIB)
+
+struct sample {
+    uint64_t lookups;
+    uint64_t bytes;
+};
+
+/* Stops at a tombstone, since one delete can have millions. */
+static enum status sample_revision(struct kv_machine *m, int64_t revision, struct sample *sample) {
+    struct kv_version version = {0};
+    for (uint32_t sub = 0; !version.is_tombstone; sub++) {
+        sample->lookups++;
+        enum status status = kv__version_get(m, (struct kv_place){revision, sub}, &version);
+        if (status != STATUS_OK)
+            return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+        sample->bytes += VERSION_OVERHEAD_BYTES + version.key.len + version.value.len;
+    }
+    return STATUS_OK;
+}
+
+enum status kv_machine_revision_before(struct kv_machine *m, uint64_t bytes,
+                                       int64_t *ret_revision) {
+    struct sample sample = {0};
+    uint64_t retained = (uint64_t)(m->meta.revision - m->meta.compact_revision);
+    uint64_t count = 0;
+    while (count < retained && sample.bytes < least(bytes, SAMPLED_BYTES_MAX) &&
+           sample.lookups < PLANNED_VERSIONS_MAX) {
+        enum status status = sample_revision(m, m->meta.revision - (int64_t)count++, &sample);
+        if (status != STATUS_OK)
+            return status;
+    }
+    if (sample.bytes < bytes)
+        count = sample.bytes > 0 ? count * bytes / sample.bytes : retained;
+    *ret_revision = count < retained ? m->meta.revision - (int64_t)count : 0;
+    return STATUS_OK;
+}
+
 /* The key is gone for good, unless it was set again after this tombstone. */
 static enum status forget_key(struct kv_machine *m, const struct kv_version *tombstone) {
     struct kv_slot slot;

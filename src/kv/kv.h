@@ -120,6 +120,11 @@ MUST_USE enum status kv_machine_leases(struct kv_machine *m, kv_lease_visit *vis
 MUST_USE enum status kv_machine_revision_at(struct kv_machine *m, uint64_t logged_ms,
                                             int64_t *ret_revision);
 
+/* The newest revision after which about `bytes` were put; 0: the history is shorter. Deletes count
+ * next to nothing. Reads for some milliseconds, and extrapolates beyond that. */
+MUST_USE enum status kv_machine_revision_before(struct kv_machine *m, uint64_t bytes,
+                                                int64_t *ret_revision);
+
 /* The oldest revision, up to `last`, at which a compaction frees about `*bytes`, or what some
  * milliseconds of reading find; 0: nothing. Advances `*searched` past revisions that free
  * nothing, and reduces `*bytes` by what it has found. */

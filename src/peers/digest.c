@@ -110,8 +110,10 @@ size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t cap
         put_numbers(&w, digest, resources, COUNT(resources));
         if (digest->archive.is_enabled)
             put_archive(&w, &digest->archive);
-        if (digest->can_defragment)
-            wire_put_u8(&w, true);
+        if (digest->can_defragment || digest->state_disk_bytes > 0)
+            wire_put_u8(&w, digest->can_defragment);
+        if (digest->state_disk_bytes > 0)
+            wire_put_u64(&w, digest->state_disk_bytes);
     }
     CHECK(!w.has_failed);
     return w.len;
@@ -152,6 +154,7 @@ enum status digest_decode(struct bytes bytes, struct node_digest *ret_digest) {
     if (r.len >= ARCHIVE_BYTES)
         get_archive(&r, &digest.archive);
     digest.can_defragment = r.len > 0 && wire_get_u8(&r) != 0;
+    digest.state_disk_bytes = r.len >= sizeof(uint64_t) ? wire_get_u64(&r) : 0;
     if (r.has_failed || role > NODE_LEARNER)
         return STATUS_CORRUPT;
     digest.role = role;

@@ -13,7 +13,7 @@
 #define DIGEST_BYTES_MAX \
     (3 + VERSION_BYTES_MAX + NAME_BYTES_MAX + ADDRESS_BYTES_MAX + 3 + 16 * 8 + 1 + \
      MEMBERS_MAX * 16 + 4 * 8 + 6 * 8 + 1 + 4 * 8 + 1 + 4 + 3 * 8 + 1 + \
-     NODE_ARCHIVE_KEYS_MAX * 8 + NODE_BACKUP_PROBLEM_BYTES + 1)
+     NODE_ARCHIVE_KEYS_MAX * 8 + NODE_BACKUP_PROBLEM_BYTES + 1 + 8)
 
 /* Returns the bytes written. DIGEST_BYTES_MAX is always enough. */
 size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t capacity);

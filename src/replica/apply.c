@@ -251,6 +251,7 @@ void replica__flush(struct replica *r) {
         r->dirty_since_ms = r->now_ms; /* no memory now: retried after the usual time */
         return;
     }
+    replica__headroom_freeze(r);
     r->is_flushing = true;
     r->has_new_members = r->has_new_users = false;
     r->ports->state.flush(r->ports->state.context, &r->flush);

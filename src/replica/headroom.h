@@ -1,7 +1,21 @@
-/* Keeps the state below its quota and the end of its disk, for as long as its live data fits.
+/* Keeps the state below its quota, and small enough for its disk to hold a second copy, for as long
+ * as its live data allows. For example, with a quota of 100 MiB and 90 MiB in use:
  *
- * The headroom is the space that the state can still take. Only a flush measures it, so near the
- * limit flushes come early, and writes wait for them. While it is short, a node takes these steps:
+ * capacity    100 MiB   The quota, or the end of the disk if that comes first. A write that does not
+ *                       fit below it waits or fails.
+ * soft limit  95 MiB    95 % of the capacity, or the limit of repair_space.h if that is lower: with
+ *                       200 MiB of disk beyond the reserve, it would be 80 MiB. Above it, the leader
+ *                       compacts the oldest history. No write waits or fails for it.
+ * slack       0.5 MiB   Stays free below the capacity, so that some writes can always be in flight.
+ * backlog     4.75 MiB  The writes that are accepted but not flushed, at most. A record can take
+ *                       twice its size in pages, so this is half of 100 - 90 - 0.5 MiB.
+ * margin      0.85 MiB  The slack plus 1/256 of the state. A write that leaves less than this free
+ *                       starts a compaction, which frees one margin more than is missing.
+ * overdraft   3.1 MiB   While a step runs, a write that has waited for 500 ms may take the state
+ *                       this far above the quota, to 103.1 MiB.
+ *
+ * Only a flush measures the state, so near the capacity flushes come early, and writes wait for
+ * them. A node that is short of space takes these steps:
  *
  *     DEFRAGMENTING <──> IDLE ──> MEASURING ──> COMPACTING ──┐
  *                         ^           │           │   ^      │
@@ -9,9 +23,9 @@
  *
  * MEASURING      The leader flushes, because that alone may end the shortage.
  * COMPACTING     The leader has compacted as much of the oldest history as is missing, and flushes
- *                again. Recent history goes only for a write that does not fit.
- * DEFRAGMENTING  Compaction has left gaps in pages instead of freeing them, so the node copies its
- *                state. Each member decides for itself, and a leader compacts nothing meanwhile.
+ *                again. For a write that does not fit, the most recent history goes too.
+ * DEFRAGMENTING  Compaction has left gaps in pages instead of freeing them, or the file has grown
+ *                too large for its disk, so the node copies its state. Each member decides alone.
  *
  * A write that does not fit waits for these steps. A node counts as full only if none can help. */
 #ifndef PHALANX_REPLICA_HEADROOM_H
@@ -38,6 +52,7 @@ enum node_defragment_obstacle replica__defragment_obstacle(const struct replica 
 void replica__headroom_note(struct replica *r, const struct kv_request *request);
 void replica__headroom_tend(struct replica *r);
 bool replica__headroom_wants_flush(const struct replica *r);
+void replica__headroom_freeze(struct replica *r); /* a flush is about to begin */
 
 enum headroom_decision {
     HEADROOM_ACCEPT,

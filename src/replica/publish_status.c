@@ -1,6 +1,7 @@
 /* The status that the replica publishes, and the functions that read its Raft state. */
 #include "replica/headroom.h"
 #include "replica/internal.h"
+#include "replica/repair_space.h"
 
 #include <stdio.h>
 
@@ -96,6 +97,9 @@ void replica__publish(struct replica *r) {
     r->status.needs_compaction = replica__needs_compaction(r);
     r->status.can_defragment = replica__is_able_to_defragment(r);
     r->status.defragment_obstacle = replica__defragment_obstacle(r);
+    r->status.copy_missing_bytes = replica__copy_missing_bytes(r, 0);
+    r->status.state_disk_bytes = replica__reported_disk_bytes(r);
+    r->status.lacks_snapshot_space = r->repair_space.disks.lacks_snapshot_space;
     r->status.state_bytes_max = r->state_room.quota_bytes;
     r->status.state_used_bytes = replica__is_over_quota(r) ? r->state_room.used_bytes : 0;
     r->status.uptime_ms = r->now_ms - r->started_ms;

@@ -446,6 +446,16 @@ void replica_set_quorum_space(struct replica *replica, enum node_space space);
 /* Whether another member cannot defragment; false until set. Same thread. */
 void replica_set_fragmenting_peer(struct replica *replica, bool has_one);
 
+struct replica_disks {
+    uint64_t peer_disk_bytes;  /* health_peer_disk_bytes() */
+    bool has_copied;           /* a second copy of the state has existed since the last call */
+    bool lacks_snapshot_space; /* as in node_status */
+};
+
+/* About once a second. Until the first call, the replica keeps no disk space for a second copy of
+ * the state. Same thread. */
+void replica_set_disks(struct replica *replica, struct replica_disks disks);
+
 /* health_peer_progress(), about once a second. A node that lags sends its clients away only while
  * this index rises or is UINT64_MAX, because only then another member does better. Same thread. */
 void replica_set_peer_progress(struct replica *replica, raft_index applied_index);

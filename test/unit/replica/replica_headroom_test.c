@@ -1,4 +1,4 @@
-/* When a node near its quota defragments, and what its clients see meanwhile. */
+/* When a node near its quota or short of disk space defragments, and what its clients see meanwhile. */
 #include "replica/internal.h"
 #include "support/world_peers.h"
 
@@ -143,6 +143,95 @@ static void an_overtaken_measurement_starts_no_second_copy(void **state) {
     world_free(w);
 }
 
+static void a_put_overdraws_the_quota_only_if_the_disk_has_space(void **state) {
+    (void)state;
+    static const struct {
+        uint64_t disk_room_mb;
+        enum status status;
+    } cases[] = {{8, STATUS_DISK_FULL}, {16, STATUS_OK}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct kv_room room = room_of(101, 13);
+        room.bytes = room.large_bytes = cases[i].disk_room_mb * MIB;
+        struct world *w = given_a_leader(room);
+        const struct world_client *client = put(w, 5000);
+        elapse(w, 5000);
+        assert_response(client, cases[i].status);
+        world_free(w);
+    }
+}
+
+static void a_short_disk_cuts_the_log_and_an_overdraft_does_not(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(room_of(101, 13));
+    put(w, 5000);
+    elapse(w, 2000);
+    assert_int_equal(w->first_index, 1);
+    w->state_room.bytes = MIB;
+    elapse(w, 2000);
+    assert_true(w->first_index > 1);
+    world_free(w);
+}
+
+/* ---- Space for a second copy ----------------------------------------------------------------- */
+
+/* As on a volume of 1 GB, with a soft limit of 280 MiB. */
+static struct kv_room volume_of(uint64_t used_mb, uint64_t fragmented_mb, uint64_t free_page_mb) {
+    struct kv_room room = room_of(used_mb, fragmented_mb);
+    room.quota_bytes = STORE_FILE_BYTES_MAX;
+    room.disk_bytes = 780 * MIB;
+    room.reserve_bytes = 80 * MIB;
+    room.free_page_bytes = free_page_mb * MIB;
+    return room;
+}
+
+static void report_disks(struct world *w, bool has_copied) {
+    for (int second = 0; second < 8; second++) {
+        replica_set_disks(w->replica, (struct replica_disks){.has_copied = has_copied});
+        elapse(w, 1000);
+    }
+}
+
+static void a_volume_is_defragmented_only_for_the_second_copy(void **state) {
+    (void)state;
+    static const struct {
+        uint64_t used_mb, fragmented_mb, free_page_mb;
+        unsigned copy_count;
+    } cases[] = {
+        {280, 50, 0, 1},  {250, 50, 0, 0},  {280, 30, 0, 0},  {350, 30, 0, 1},
+        {280, 0, 300, 1}, {280, 0, 100, 0}, {100, 0, 300, 0},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct world *w = given_a_leader(
+            volume_of(cases[i].used_mb, cases[i].fragmented_mb, cases[i].free_page_mb));
+        report_disks(w, false);
+        assert_int_equal(copy_count, cases[i].copy_count);
+        assert_response(put(w, 5000), STATUS_OK);
+        world_free(w);
+    }
+}
+
+static void a_copy_that_does_not_fit_is_reported_and_delays_no_put(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(volume_of(500, 0, 0));
+    report_disks(w, false);
+    assert_int_equal(w->status.copy_missing_bytes, 300 * MIB);
+    assert_false(w->status.disk_is_full);
+    assert_response(put(w, 5000), STATUS_OK);
+    world_free(w);
+}
+
+static void a_running_copy_does_not_count_as_a_smaller_disk(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(volume_of(250, 0, 0));
+    report_disks(w, false);
+    w->state_room.disk_bytes -= 250 * MIB;
+    report_disks(w, true);
+    assert_int_equal(w->status.copy_missing_bytes, 0);
+    report_disks(w, false);
+    assert_int_equal(w->status.copy_missing_bytes, 50 * MIB);
+    world_free(w);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_copy_begins_only_if_its_yield_pays),
@@ -152,6 +241,11 @@ int main(void) {
         cmocka_unit_test(a_wait_below_the_quota_does_not_end_as_no_leader),
         cmocka_unit_test(a_failed_copy_is_reported_and_retried_later),
         cmocka_unit_test(an_overtaken_measurement_starts_no_second_copy),
+        cmocka_unit_test(a_put_overdraws_the_quota_only_if_the_disk_has_space),
+        cmocka_unit_test(a_short_disk_cuts_the_log_and_an_overdraft_does_not),
+        cmocka_unit_test(a_volume_is_defragmented_only_for_the_second_copy),
+        cmocka_unit_test(a_copy_that_does_not_fit_is_reported_and_delays_no_put),
+        cmocka_unit_test(a_running_copy_does_not_count_as_a_smaller_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,154 @@
+#!/usr/bin/env python3
+"""The default history leaves space for a second copy of the state. test/large/volumes_test.py has the default sizes."""
+
+import shutil
+
+from support import bulk, expect, main, test
+from support.overwrites import copies
+from support.shell import Shell
+from support.story import wait_until
+from support.volumes import PATIENCE_S, Volumes
+
+VOLUME_MB = 192
+SCALED = {"STATE_OVERLAY_MB": 4, "STATE_DIRTY_MB": 2, "LOG_RESERVE_MB": 2, "LOG_KEEP_MB": 1, "STATE_FLUSH_MS": 500}
+VALUE_BYTES = 16000
+KEYS_PER_MIB = 64
+
+
+def with_live_data(story, live_mb, megabytes=(VOLUME_MB,) * 3, **settings):
+    volumes = Volumes(story, megabytes, **SCALED, **settings)
+    volumes.fill(live_mb * KEYS_PER_MIB, VALUE_BYTES)
+    for node in volumes.cluster:
+        wait_until(lambda node=node: node.status().uptime_ms > 3000, 60, "the first reports of disk space")
+    return volumes
+
+
+def compact_revision(volumes):
+    return volumes.cluster.leader().client().current_status().compact_revision
+
+
+def filled_with_history(story, live_mb):
+    """A fixed retention fills the volumes as version 2.7 did. It ends with each member's next start."""
+    volumes = with_live_data(story, live_mb, HISTORY_MINUTES=60)
+    volumes.overwrite(95 - live_mb)
+    expect(compact_revision(volumes) == 0, "the operator's retention was shortened")
+    for node in volumes.cluster:
+        del node.settings["HISTORY_MINUTES"]
+    return volumes
+
+
+@test
+def overwrites_leave_space_for_a_snapshot_a_recovery_and_a_restore(story):
+    volumes = with_live_data(story, 10)
+    volumes.overwrite(VOLUME_MB)
+    follower = volumes.follower()
+    volumes.leave_behind(follower, 8)
+    follower.launch()
+    volumes.expect_return(follower)
+    volumes.expect_repairs_in_place()
+
+
+@test
+def the_smallest_volume_limits_the_history(story):
+    volumes = with_live_data(story, 10, megabytes=(VOLUME_MB, 1024, 1024))
+    small, large, _ = volumes.cluster
+    Shell(large.address).ok("transfer-leader", large.name, "-timeout", "60s")
+    volumes.overwrite(16)
+    expect(compact_revision(volumes) == 0)
+    volumes.overwrite(100)
+    expect(compact_revision(volumes) > 0 and volumes.used_percent(small) < 80, volumes.used_percent(small))
+
+
+@test
+def a_store_of_much_live_data_keeps_its_recent_history(story):
+    volumes = with_live_data(story, 85, megabytes=(VOLUME_MB,))
+    before = volumes.overwrite(8)
+    expect(compact_revision(volumes) == 0)
+    server = volumes.cluster.leader()
+    bulk.call(server.client(), "DeleteRange", **bulk.PREFIX)
+    volumes.overwrite(2)
+    wait_until(lambda: compact_revision(volumes) > 0, 60, "that the history before the delete gives way")
+    found = bulk.call(server.client(), "Range", revision=before, count_only=True, **bulk.PREFIX)
+    expect(found.count == volumes.keys, found)
+
+
+@test
+def volumes_full_of_history_recover_by_themselves(story):
+    volumes = filled_with_history(story, 10)
+    for node in volumes.cluster:
+        expect(node.terminate() == 0)
+        node.launch()
+        volumes.cluster.wait_level()
+    wait_until(lambda: all(copies(node) > 0 and volumes.used_percent(node) < 65 for node in volumes.cluster),
+               PATIENCE_S, "smaller state files")
+    status = volumes.cluster.wait_level()
+    expect(status.revision - status.compact_revision > 100, "too little history is left", status)
+
+
+@test
+def repairs_use_the_free_pages_of_a_grown_file(story):
+    volumes = with_live_data(story, 30, HISTORY_MINUTES=60, STATE_AUTO_DEFRAG="false")
+    revision = volumes.overwrite(60)
+    bulk.call(volumes.cluster.leader().client(), "Compact", revision=revision, physical=True)
+    volumes.overwrite(8)
+    follower = volumes.follower()
+    volumes.leave_behind(follower, 2)
+    volumes.disks[follower].fill(leave_bytes=30 * bulk.MIB)
+    follower.launch()
+    volumes.expect_return(follower)
+    (volumes.disks[follower].path / "foreign").unlink()
+    volumes.expect_repairs_in_place()
+
+
+def delete_state(node):
+    for folder in node.data_dir.glob("state*"):
+        shutil.rmtree(folder)
+
+
+@test
+def doctor_names_a_member_without_space_for_its_snapshot(story):
+    volumes = with_live_data(story, 40)
+    follower = volumes.follower()
+    volumes.leave_behind(follower, 8)
+    volumes.disks[follower].fill(leave_bytes=20 * bulk.MIB)
+    follower.launch()
+    said = volumes.wait_for_doctor("PhalanxSnapshotNoSpace")
+    expect("state*" in said and "catching up" not in said, said)
+    expect(follower.terminate() == 0)
+    delete_state(follower)
+    follower.launch()
+    volumes.expect_return(follower)
+    wait_until(lambda: "PhalanxSnapshotNoSpace" not in volumes.doctor(), 60, "the end of the finding")
+
+
+@test
+def rejoin_moves_nothing_unless_a_second_copy_fits(story):
+    volumes = with_live_data(story, 30)
+    follower = volumes.follower()
+    volumes.cluster.wait_level()
+    expect(follower.terminate() == 0)
+    foreign = volumes.disks[follower].fill(leave_bytes=10 * bulk.MIB)
+    before = sorted(follower.data_dir.iterdir())
+    follower.launch("--rejoin")
+    expect(follower.exit_status() == 1 and "more disk space" in follower.log(), follower.log())
+    expect(sorted(follower.data_dir.iterdir()) == before)
+    foreign.unlink()
+    volumes.disks[follower].fill(leave_bytes=60 * bulk.MIB)
+    follower.launch("--rejoin")
+    follower.wait_for_log("set aside the contents")
+
+
+@test
+def history_gives_way_when_another_program_takes_the_space_below_a_quota(story):
+    volumes = with_live_data(story, 8, megabytes=(VOLUME_MB + 64,), STATE_MAX_MB=56)
+    server = volumes.cluster.leader()
+    volumes.overwrite(40)
+    Shell(server.address).ok("defrag")
+    expect(compact_revision(volumes) == 0)
+    volumes.disks[server].fill(leave_bytes=40 * bulk.MIB)
+    wait_until(lambda: compact_revision(volumes) > 0, 60, "a compaction without any write")
+    volumes.overwrite(64)
+
+
+if __name__ == "__main__":
+    main()
