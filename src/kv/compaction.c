@@ -63,7 +63,9 @@ enum status kv_machine_plan_compaction(struct kv_machine *m, int64_t *searched, 
     return STATUS_OK;
 }
 
-#define SAMPLED_BYTES_MAX (32 * MIB)
+/* The caller's thread waits for these reads, which can miss the page cache. */
+#define SAMPLED_BYTES_MAX (8 * MIB)
+#define SAMPLED_VERSIONS_MAX 2048
 
 struct sample {
     uint64_t lookups;
@@ -89,7 +91,7 @@ enum status kv_machine_revision_before(struct kv_machine *m, uint64_t bytes,
     uint64_t retained = (uint64_t)(m->meta.revision - m->meta.compact_revision);
     uint64_t count = 0;
     while (count < retained && sample.bytes < least(bytes, SAMPLED_BYTES_MAX) &&
-           sample.lookups < PLANNED_VERSIONS_MAX) {
+           sample.lookups < SAMPLED_VERSIONS_MAX) {
         enum status status = sample_revision(m, m->meta.revision - (int64_t)count++, &sample);
         if (status != STATUS_OK)
             return status;

@@ -61,8 +61,8 @@ def the_smallest_volume_limits_the_history(story):
 
 @test
 def a_store_of_much_live_data_keeps_its_recent_history(story):
-    volumes = with_live_data(story, 85, megabytes=(VOLUME_MB,))
-    before = volumes.overwrite(8)
+    volumes = with_live_data(story, 115, megabytes=(256,))
+    before = volumes.overwrite(10)
     expect(compact_revision(volumes) == 0)
     server = volumes.cluster.leader()
     bulk.call(server.client(), "DeleteRange", **bulk.PREFIX)
