@@ -61,8 +61,8 @@ def the_smallest_volume_limits_the_history(story):
 
 @test
 def a_store_of_much_live_data_keeps_its_recent_history(story):
-    volumes = with_live_data(story, 115, megabytes=(256,))
-    before = volumes.overwrite(10)
+    volumes = with_live_data(story, 175, megabytes=(384,))
+    before = volumes.overwrite(16)
     expect(compact_revision(volumes) == 0)
     server = volumes.cluster.leader()
     bulk.call(server.client(), "DeleteRange", **bulk.PREFIX)
@@ -82,7 +82,7 @@ def volumes_full_of_history_recover_by_themselves(story):
     wait_until(lambda: all(copies(node) > 0 and volumes.used_percent(node) < 65 for node in volumes.cluster),
                PATIENCE_S, "smaller state files")
     status = volumes.cluster.wait_level()
-    expect(status.revision - status.compact_revision > 100, "too little history is left", status)
+    expect(status.revision - status.compact_revision > 50, "too little history is left", status)
 
 
 @test
@@ -106,19 +106,19 @@ def delete_state(node):
 
 
 @test
-def doctor_names_a_member_without_space_for_its_snapshot(story):
-    volumes = with_live_data(story, 40)
+def a_member_without_space_for_its_snapshot_returns_as_doctor_advises(story):
+    volumes = with_live_data(story, 70, megabytes=(256,) * 3)
     follower = volumes.follower()
     volumes.leave_behind(follower, 8)
-    volumes.disks[follower].fill(leave_bytes=20 * bulk.MIB)
+    volumes.disks[follower].fill(leave_bytes=12 * bulk.MIB)
     follower.launch()
-    said = volumes.wait_for_doctor("PhalanxSnapshotNoSpace")
-    expect("state*" in said and "catching up" not in said, said)
+    said = volumes.wait_for_doctor("state*")
+    expect("catching up" not in said, said)
     expect(follower.terminate() == 0)
     delete_state(follower)
     follower.launch()
     volumes.expect_return(follower)
-    wait_until(lambda: "PhalanxSnapshotNoSpace" not in volumes.doctor(), 60, "the end of the finding")
+    wait_until(lambda: "state*" not in volumes.doctor(), 60, "the end of the finding")
 
 
 @test

@@ -9,7 +9,7 @@ from support.cluster import STEADY
 from support.shell import Shell
 from support.story import expect, wait_until
 
-BATCH_BYTES = 128 * 1024
+BATCH_BYTES = 256 * 1024
 WRITERS = 4
 PATIENCE_S = 180
 
