@@ -114,6 +114,7 @@ def a_member_without_space_for_its_snapshot_returns_as_doctor_advises(story):
     follower.launch()
     said = volumes.wait_for_doctor("state*")
     expect("catching up" not in said, said)
+    Shell(volumes.cluster.leader().address).ok("ok-to-stop", follower.name, "-wait", "60s")
     expect(follower.terminate() == 0)
     delete_state(follower)
     follower.launch()

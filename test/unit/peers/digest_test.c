@@ -63,15 +63,17 @@ static void comes_back_as_it_was(void **state) {
 
 static void carries_the_space_with_and_without_a_backup(void **state) {
     (void)state;
-    for (unsigned bits = 0; bits < 8; bits++) {
+    for (unsigned bits = 0; bits < 16; bits++) {
         struct node_digest digest = sample, back;
         digest.archive.is_enabled = bits & 1;
         digest.can_defragment = bits & 2;
         digest.needs_compaction = bits & 4;
+        digest.state_disk_bytes = bits & 8 ? 700 * MIB : 0;
         digest.disk_is_full = false;
         size_t len = digest_encode(&digest, bytes, DIGEST_BYTES_MAX);
         assert_int_equal(digest_decode(bytes_of(bytes, len), &back), STATUS_OK);
         assert_int_equal(back.can_defragment, digest.can_defragment);
+        assert_int_equal(back.state_disk_bytes, digest.state_disk_bytes);
         assert_int_equal(back.needs_compaction, digest.needs_compaction);
         assert_false(back.disk_is_full);
     }
