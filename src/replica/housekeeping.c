@@ -18,6 +18,11 @@
 #define SLOW_SWEEP_PAUSE_FACTOR 10
 #define SLOW_SWEEP_US 30000
 
+/* In a hurry, the sweep must outrun large transactions, even where it passes only live versions. So
+ * the leader adds a command for each so many bytes of writes in flight. */
+#define HURRIED_SWEEP_BYTES (64 * KIB)
+#define HURRIED_SWEEPS_MAX 8
+
 /* While authentication is enabled, a command has to say who sends it. */
 struct kv_request replica__own_command(const struct replica *r, enum kv_operation operation) {
     return (struct kv_request){.operation = operation,
@@ -85,6 +90,12 @@ static uint64_t sweep_ms(const struct replica *r) {
     return r->swept_ms + (is_urgent ? 1 : pause_ms);
 }
 
+static uint64_t sweep_count(const struct replica *r) {
+    if (r->now_ms >= r->sweep_hurry_ms)
+        return 1;
+    return least(1 + r->pending_log.payload_bytes / HURRIED_SWEEP_BYTES, HURRIED_SWEEPS_MAX);
+}
+
 static void sweep(struct replica *r) {
     const struct kv_request request = replica__own_command(r, KV_SWEEP);
     if (r->now_ms < sweep_ms(r))
@@ -92,7 +103,8 @@ static void sweep(struct replica *r) {
     r->swept_ms = r->now_ms;
     r->swept_apply_us = 0;
     r->swept_proposals = r->status.proposals_total;
-    replica__try_propose(r, &request);
+    for (uint64_t count = sweep_count(r); count > 0; count--)
+        replica__try_propose(r, &request);
     r->swept_index = raft_status(r->raft)->last_index;
 }
 

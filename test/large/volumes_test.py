@@ -2,12 +2,14 @@
 """With default settings, overwrites of three times the volume leave the space that repair needs."""
 
 import pathlib
+import signal
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 
 from support import bulk, main, test
 from support.overwrites import copies
+from support.story import TIME_LIMIT_S
 from support.volumes import Volumes
 
 # The size of a value, and what it takes in a defragmented state.
@@ -20,6 +22,7 @@ def overwrite_and_repair(story, megabytes, live_percent, sizes):
     volumes = Volumes(story, [megabytes] * 3)
     volumes.fill(megabytes * bulk.MIB * live_percent // 100 // stored_bytes, value_bytes)
     for _ in range(12):
+        signal.alarm(TIME_LIMIT_S)  # for each part, not for all cases together
         volumes.overwrite(megabytes // 4)
         story.say("percent used, and defragmentations:",
                   [(volumes.used_percent(node), copies(node)) for node in volumes.cluster])
