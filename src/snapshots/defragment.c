@@ -130,6 +130,7 @@ static void step(void *context) {
         may_copy(job) ? store_defragment_step(job->defragment, &job->copy) : STATUS_DISK_FULL;
     if (!job->copy)
         return;
+    store_defragment_promise(job->copy, job->old->store);
     job->room = store_state_room(job->copy);
     state_replace(config->states, job->copy, job->old->generation);
     event_queue_post(config->event_queue, callback_of(&job->replaced, on_replaced));
@@ -186,6 +187,8 @@ static enum status replace_state(struct job *job) {
                  log_text("cause", job->call ? "request" : "space"));
     }
     state_release(s->config.states, job->old);
+    if (job->copy)
+        store_defragment_promise(job->copy, NULL);
     snapshots__leave(s, SNAPSHOTS_RECEIVED);
     return status;
 }

@@ -37,6 +37,10 @@ MUST_USE enum status store_defragment_new(struct store_directory *directory,
 MUST_USE enum status store_defragment_step(struct store_defragment *defragment,
                                            struct store_state **ret_state);
 
+/* Lets `state` count the file of `other` as free space, so that it refuses no puts while that file
+ * is being freed. NULL ends that. From any thread. */
+void store_defragment_promise(struct store_state *state, const struct store_state *other);
+
 /* Removes an unfinished copy. */
 void store_defragment_free(struct store_defragment *defragment);
 

@@ -42,8 +42,9 @@ struct store_env {
     bool is_draft;
     atomic_bool has_holes;  /* free pages may lack disk blocks */
     atomic_bool is_lending; /* and are not to get them back yet */
-    /* Writes need no reserve meanwhile, because the borrower gives up before the disk is full. */
-    atomic_bool is_reserve_waived;
+    /* The size of the other file of a defragmentation: a copy that yields to flushes, or the file
+     * that it has replaced. That space counts as free, and stands in for the reserve. */
+    _Atomic uint64_t promised_bytes;
     /* A commit failed, and what is on the disk is unknown. LMDB would continue, as if a later sync
      * could make up for a failed one. We begin no further write. */
     atomic_bool has_failed;

@@ -183,7 +183,7 @@ uint64_t store__env_live_bytes(const struct store_env *env) {
 }
 
 static uint64_t reserve_in_effect(const struct store_env *env) {
-    return env->is_lending && env->is_reserve_waived ? 0 : env->reserve_bytes;
+    return env->promised_bytes > 0 ? 0 : env->reserve_bytes;
 }
 
 static void fill_holes(struct store_env *env) {
@@ -263,7 +263,7 @@ static enum status allocate_reserve(struct store_env *env) {
 
 void store__env_reclaim_space(struct store_env *env) {
     env->is_lending = false;
-    env->is_reserve_waived = false;
+    env->promised_bytes = 0;
     (void)allocate_reserve(env);
 }
 
@@ -334,7 +334,7 @@ static uint64_t disk_bytes(const struct store_env *env) {
     struct statvfs info;
     if (fstatvfs(env->reserve.fd, &info) != 0)
         return 0;
-    return (uint64_t)info.f_bavail * info.f_frsize / 2;
+    return ((uint64_t)info.f_bavail * info.f_frsize + env->promised_bytes) / 2;
 }
 
 /* A record may waste as much of its page as it uses, so only half counts. */

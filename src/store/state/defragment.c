@@ -33,6 +33,7 @@ struct store_defragment {
     struct store_directory *directory;
     struct store_state *source;
     struct store_copy copy; /* its target is NULL once the copy has replaced the source */
+    bool has_space_for_writes;
     char source_path[PATH_MAX];
     char copy_path[PATH_MAX];
 };
@@ -83,7 +84,6 @@ static enum status make_space(struct store_state *state) {
     if (available >= needed_bytes(state, 0) + least(env->reserve_bytes, lendable_bytes(env)))
         return STATUS_OK;
     uint64_t missing = excess(copy_bytes(state) + STORE_COPY_MARGIN_BYTES, available);
-    env->is_reserve_waived = fits_with_lent_space(state);
     enum status status = store__env_lend_space(env, missing);
     return status == STATUS_DISK_FULL && missing == 0 ? STATUS_OK : status;
 }
@@ -101,6 +101,16 @@ static enum status open_target(struct store_defragment *d) {
     return store__guard_new(target->env, &sums, false, &target->guard);
 }
 
+/* On a disk that only just holds the copy, puts must not take its space. */
+static void promise_copy(struct store_defragment *d) {
+    if (d->has_space_for_writes)
+        store_defragment_promise(d->source, d->copy.target);
+}
+
+void store_defragment_promise(struct store_state *state, const struct store_state *other) {
+    state->env->promised_bytes = other ? store__env_file_bytes(other->env) : 0;
+}
+
 static enum status begin(struct store_defragment *d, uint64_t generation) {
     char name[STORE_STATE_NAME_BYTES];
     store__state_name(generation, name);
@@ -113,7 +123,11 @@ static enum status begin(struct store_defragment *d, uint64_t generation) {
         status = STATUS_OK;
     if (status == STATUS_OK)
         status = make_space(d->source);
-    return status == STATUS_OK ? open_target(d) : status;
+    if (status == STATUS_OK)
+        status = open_target(d);
+    if (status == STATUS_OK)
+        promise_copy(d);
+    return status;
 }
 
 enum status store_defragment_new(struct store_directory *directory, struct store_state *state,
@@ -124,6 +138,7 @@ enum status store_defragment_new(struct store_directory *directory, struct store
         return STATUS_NO_MEMORY;
     d->directory = directory;
     d->source = state;
+    d->has_space_for_writes = fits_with_lent_space(state);
     d->copy.target = store__state_new();
     state->copy = &d->copy;
     enum status status = d->copy.target ? begin(d, generation) : STATUS_NO_MEMORY;
@@ -224,6 +239,7 @@ enum status store_defragment_step(struct store_defragment *d, struct store_state
     size_t bytes_max = STEP_SLICES * d->source->slice_pages * env->page_bytes;
     status = store__copy_extend(&d->copy, &reader, bytes_max, &is_complete);
     store__env_drop_pages(d->copy.target->env);
+    promise_copy(d);
     if (status == STATUS_OK) /* a sync in each step keeps the last one short */
         status =
             is_complete ? finish(d, &reader, ret_state) : store__env_settle(d->copy.target->env);
