@@ -60,7 +60,13 @@ static enum status replay_state(struct server *s) {
     return store_log_restart_state(s->log, s->directory, &s->summary.state_generation);
 }
 
+/* The discarded state stays on the disk until the snapshot is installed, but needs no reserve. */
 static void discard_state(struct server *s) {
+    if (s->states) {
+        struct state_ref *held = state_hold(s->states);
+        store_state_lend_space(held->store);
+        state_release(s->states, held);
+    }
     close_state(s, "the state is corrupt; this node serves no requests until another member has "
                    "sent a snapshot");
 }
