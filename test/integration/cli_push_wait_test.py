@@ -85,7 +85,7 @@ def missing_slow_and_vanished_hosts_fail_a_push(story):
     fleet = Fleet(story)
     expect("no host reports" in fleet.push(GAVE_UP, "-wait", 0))
     fleet.host("fast")
-    expect("only 1 of the 2" in fleet.push(GAVE_UP, "-wait", 0, "-hosts", 2))
+    expect("only 1 of the 2 required hosts report for c/" in fleet.push(GAVE_UP, "-wait", 0, "-hosts", 2))
     push = fleet.start_push("-hosts", 2).wait_for("fast: loaded")
     slow = fleet.host("slow", "-exec", HOLD, "-ttl", "6s")
     expect(push.wait(60) == OK, push.output())
@@ -95,6 +95,23 @@ def missing_slow_and_vanished_hosts_fail_a_push(story):
     push = fleet.start_push().wait_for("fast: loaded")
     slow.kill()
     expect(push.wait(60) == ERROR and "slow: vanished" in push.output(), push.output())
+
+
+@test
+def scripts_find_the_lines_and_columns_of_2_7(story):
+    fleet = Fleet(story)
+    push = "push", str(fleet.folder), "c", "-wait", "1m"
+    fleet.host("a")
+    said = fleet(*push)
+    expect(said[:2] == (OK, b"no changes\na: loaded revision 2\n1 of 1 hosts loaded the files\n"), said)
+    fleet.host("b", "-check", "false", state="rejected")
+    said = fleet(*push)
+    expect(said[:2] == (ERROR, b"no changes\na: loaded revision 2\nb: rejected revision 2\n  | exit status 1\n"), said)
+    table = fleet.ok("mirrors").decode()
+    expect(re.fullmatch(r"HOST  PREFIX  IN PLACE    STATE                AGE\n"
+                        r"a     c/      2           loaded revision 2    \d.*\n"
+                        r"b     c/      0           rejected revision 2  \d.*\n"
+                        r"  \| exit status 1\n", table), table)
 
 
 @test
@@ -134,7 +151,7 @@ def a_host_with_two_mirrors_counts_once(story):
     expect("1 of 2 hosts have not" in fleet.push(ERROR))
     for command in ("push", str(fleet.folder / "x"), "c/x", "-wait", "1m"), ("mirrors", "c/x"):
         status, _, err = fleet(*command, "-hosts", "2")
-        expect((status, err) == (OK, b""), err)
+        expect(status == OK and b"warning" not in err, err)
 
 
 @test
@@ -173,7 +190,7 @@ def a_stored_verdict_shows_its_age_and_how_to_get_a_new_check(story):
     push = fleet.start_push().wait_for("waiting for hosts")
     fleet.host(name, *check, state="rejected")  # the report is newer than the push, but the verdict is not
     expect(push.wait(60) == ERROR and "stored rejection from 3 h ago" in push.output(), push.output())
-    expect(re.search(rb" 3 h +rejected", fleet.ok("mirrors")))
+    expect(re.search(rb"rejected revision \d+ +3 h\n", fleet.ok("mirrors")))
     subprocess.run(["sh", "-c", re.search("on that host: (.*)", push.output())[1]], check=True)
     fleet.wait_for(name, "loaded")
     fleet.edit({"a": "3"})
@@ -191,7 +208,7 @@ def a_rejection_in_the_format_of_2_7_has_no_age_but_advice(story):
     report = fleet.reports()["web"]
     fields = "state", "revision", "target_revision", "keys", "cluster_id", "output"
     fleet.ok("put", ".phalanx-mirrors/c/old", json.dumps({name: report[name] for name in fields}), "-ttl", "1h")
-    expect(re.search(rb"old .* - +rejected", fleet.ok("mirrors")))
+    expect(re.search(rb"old .* rejected revision \d+ +-\n", fleet.ok("mirrors")))
     advice = re.search("stored rejection: .*\n.*folder on that host: (.*)", fleet.push(ERROR))[1]
     fleet.hold.unlink()
     subprocess.run(["sh", "-c", advice], cwd=story.directory / "web", check=True)

@@ -28,27 +28,33 @@ static void print_cell(struct bytes text, size_t width) {
     printf("%*s  ", (int)(width - text.len), "");
 }
 
+/* Scripts cut these columns by position, so a new one goes last. */
 static void print_table(const struct mirror_hosts *all) {
-    char age[TEXT_DURATION_BYTES];
+    char age[TEXT_DURATION_BYTES], phrase[MIRROR_PHRASE_BYTES];
     size_t name_width = strlen("HOST"), prefix_width = strlen("PREFIX");
+    size_t state_width = strlen("STATE");
     for (size_t i = 0; i < all->count; i++) {
         const struct mirror_host *host = all->hosts[i];
+        size_t state_len = strlen(mirror_report_phrase(&host->report, phrase));
         name_width = host->name.len > name_width ? host->name.len : name_width;
         prefix_width = host->prefix.len > prefix_width ? host->prefix.len : prefix_width;
+        state_width = state_len > state_width ? state_len : state_width;
     }
-    printf("%-*s  %-*s  %-10s  %-8s  STATE\n", (int)name_width, "HOST", (int)prefix_width, "PREFIX",
-           "IN PLACE", "AGE");
+    printf("%-*s  %-*s  %-10s  %-*s  AGE\n", (int)name_width, "HOST", (int)prefix_width, "PREFIX",
+           "IN PLACE", (int)state_width, "STATE");
     for (size_t i = 0; i < all->count; i++) {
+        const struct mirror_report *report = &all->hosts[i]->report;
         print_cell(all->hosts[i]->name, name_width);
         print_cell(all->hosts[i]->prefix, prefix_width);
-        printf("%-10" PRId64 "  %-8s  ", all->hosts[i]->report.revision,
-               mirror_report_age(&all->hosts[i]->report, age));
-        mirror_report_print(&all->hosts[i]->report);
+        printf("%-10" PRId64 "  %-*s  %s\n", report->revision, (int)state_width,
+               mirror_report_phrase(report, phrase), mirror_report_age(report, age));
+        mirror_report_print_output(report);
     }
 }
 
 /* A running check or reload is no failure, so that a push raises no alert. */
-static enum cli_exit judge(struct mirror_hosts *all, const struct cli_flags *flags) {
+static enum cli_exit judge(struct mirror_hosts *all, const struct cli_flags *flags,
+                           const char *prefix) {
     for (size_t i = 0; i < all->count; i++)
         all->hosts[i]->verdict = all->hosts[i]->report.state;
     const struct mirror_tally tally = mirror_tally(all, flags);
@@ -60,7 +66,7 @@ static enum cli_exit judge(struct mirror_hosts *all, const struct cli_flags *fla
     if (failed > 0)
         cli_error("mirrors: %zu of %zu hosts have failed", failed, tally.total + tally.missing);
     if (tally.missing > 0)
-        mirror_explain_missing(all, flags, "mirrors:");
+        mirror_explain_missing(all, flags, "mirrors:", prefix[0] != '\0' ? prefix : "any prefix");
     return failed + tally.missing > 0 ? CLI_EXIT_ERROR : CLI_EXIT_OK;
 }
 
@@ -90,7 +96,7 @@ enum cli_exit cli_run_mirrors(const struct cli_invocation *invocation) {
     else if (end == CLI_EXIT_OK)
         printf("no host runs `phalanx mirror -report`%s\n", prefix[0] ? " for this prefix" : "");
     if (end == CLI_EXIT_OK && has_hosts)
-        end = judge(&listing.all, invocation->flags);
+        end = judge(&listing.all, invocation->flags, prefix);
     arena_close(&listing.all.arena);
     return end;
 }

@@ -69,7 +69,13 @@ struct mirror_report mirror_report_decode(struct bytes value);
 const char *mirror_report_age(const struct mirror_report *report,
                               char memory[static TEXT_DURATION_BYTES]);
 
-/* Prints the state as the rest of a line on stdout, and below it the output, escaped. */
-void mirror_report_print(const struct mirror_report *report);
+#define MIRROR_PHRASE_BYTES 64
+
+/* Returns the state in words, such as "loaded revision 57". */
+const char *mirror_report_phrase(const struct mirror_report *report,
+                                 char memory[static MIRROR_PHRASE_BYTES]);
+
+/* Prints the lines of the output on stdout, indented and escaped. */
+void mirror_report_print_output(const struct mirror_report *report);
 
 #endif

@@ -61,11 +61,16 @@ const char *mirror_report_age(const struct mirror_report *report,
     return text_print_duration(memory, now_ms - least(report->verdict_at_ms, now_ms));
 }
 
-void mirror_report_print(const struct mirror_report *report) {
-    printf("%s", states[report->state].phrase);
-    if (states[report->state].has_revision)
-        printf(" revision %" PRId64, report->target_revision);
-    putchar('\n');
+const char *mirror_report_phrase(const struct mirror_report *report,
+                                 char memory[static MIRROR_PHRASE_BYTES]) {
+    if (!states[report->state].has_revision)
+        return states[report->state].phrase;
+    (void)snprintf(memory, MIRROR_PHRASE_BYTES, "%s revision %" PRId64,
+                   states[report->state].phrase, report->target_revision);
+    return memory;
+}
+
+void mirror_report_print_output(const struct mirror_report *report) {
     for (const char *line = report->output.text; *line != '\0';) {
         size_t len = strcspn(line, "\n");
         printf("  | ");

@@ -95,12 +95,12 @@ bool mirror_next_missing(const struct mirror_hosts *all, const char **names,
 }
 
 void mirror_explain_missing(const struct mirror_hosts *all, const struct cli_flags *flags,
-                            const char *preface) {
+                            const char *preface, const char *prefix) {
     const char *names = flags->host_names, *separator = "";
     if (names == NULL) {
-        cli_error("%s only %zu of the %" PRId64 " required hosts report; give -hosts their names "
-                  "to see which are missing",
-                  preface, mirror_tally(all, flags).total, flags->hosts_min);
+        cli_error("%s only %zu of the %" PRId64 " required hosts report for %s; give -hosts "
+                  "their names to see which are missing",
+                  preface, mirror_tally(all, flags).total, flags->hosts_min, prefix);
         return;
     }
     (void)fprintf(stderr, "phalanx: %s these hosts are missing: ", preface);
@@ -108,5 +108,5 @@ void mirror_explain_missing(const struct mirror_hosts *all, const struct cli_fla
         (void)fputs(separator, stderr);
         cli_print_escaped(stderr, host.name);
     }
-    (void)fputs("; check that they run `phalanx mirror -report` for this prefix\n", stderr);
+    (void)fprintf(stderr, "; check that they run `phalanx mirror -report` for %s\n", prefix);
 }

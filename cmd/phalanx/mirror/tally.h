@@ -25,6 +25,6 @@ bool mirror_next_missing(const struct mirror_hosts *all, const char **names,
 
 /* Says on stderr, after `preface`, which or how many of the required hosts have no report. */
 void mirror_explain_missing(const struct mirror_hosts *all, const struct cli_flags *flags,
-                            const char *preface);
+                            const char *preface, const char *prefix);
 
 #endif

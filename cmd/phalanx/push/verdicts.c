@@ -13,23 +13,30 @@ static bool is_stored(const struct push_rollout *r, const struct mirror_host *ho
 
 /* ---- One host -------------------------------------------------------------------------------- */
 
-static void explain_stored_failure(const struct mirror_report *report) {
+/* Advice goes to stderr, because scripts read the verdicts from stdout. */
+static void explain_stored_failure(const struct mirror_host *host) {
+    const struct mirror_report *report = &host->report;
     char age[TEXT_DURATION_BYTES];
     bool is_rejection = report->state == MIRROR_REJECTED;
     bool is_from_2_7 = report->verdict_at_ms == 0;
-    printf("  This is a stored %s", is_rejection ? "rejection" : "failure");
+    (void)cli_output_flush(); /* cli_run() reports a failure */
+    (void)fputs("phalanx: push: ", stderr);
+    cli_print_escaped(stderr, host->name);
+    (void)fprintf(stderr, " reports a stored %s", is_rejection ? "rejection" : "failure");
     if (!is_from_2_7)
-        printf(" from %s ago", mirror_report_age(report, age));
-    puts(": the files have not changed, so this push caused no new check.");
+        (void)fprintf(stderr, " from %s ago", mirror_report_age(report, age));
+    (void)fputs(": the files have not changed, so this push caused no new check\n", stderr);
     if (report->rejection_file[0] != '\0') {
-        printf("  For a new check, change a file, or run on that host: rm");
-        cli_print_shell_word(stdout, bytes_of_text(report->rejection_file));
-        putchar('\n');
+        (void)fputs("phalanx: push: for a new check, change a file, or run on that host: rm",
+                    stderr);
+        cli_print_shell_word(stderr, bytes_of_text(report->rejection_file));
+        (void)fputc('\n', stderr);
     } else if (is_rejection && is_from_2_7) {
-        puts("  For a new check, change a file, or run in the mirror's folder on that host: "
-             "rm -f .phalanx-mirror-*/.rejected");
+        cli_error("push: for a new check, change a file, or run in the mirror's folder on that "
+                  "host: rm -f .phalanx-mirror-*/.rejected");
     } else {
-        puts("  The mirror retries by itself. To retry now, change a file, or restart the mirror.");
+        cli_error("push: the mirror retries by itself; to retry now, change a file, or restart "
+                  "the mirror");
     }
 }
 
@@ -43,6 +50,7 @@ static void print_json(const struct push_rollout *r, const struct mirror_host *h
 }
 
 void push_print_verdict(const struct push_rollout *r, const struct mirror_host *host) {
+    char phrase[MIRROR_PHRASE_BYTES];
     if (r->pushed->flags->is_json) {
         print_json(r, host);
         return;
@@ -54,9 +62,10 @@ void push_print_verdict(const struct push_rollout *r, const struct mirror_host *
         putchar(')');
     }
     printf(": %s", host->verdict == MIRROR_PENDING ? "no verdict in time; its last report: " : "");
-    mirror_report_print(&host->report);
+    puts(mirror_report_phrase(&host->report, phrase));
+    mirror_report_print_output(&host->report);
     if (host->verdict != MIRROR_LOADED && is_stored(r, host))
-        explain_stored_failure(&host->report);
+        explain_stored_failure(host);
 }
 
 /* ---- The summary ----------------------------------------------------------------------------- */
@@ -79,8 +88,8 @@ static void print_success(const struct push_rollout *r, size_t host_count) {
     for (size_t i = 0; i < r->all.count; i++)
         has_stored |= is_stored(r, r->all.hosts[i]);
     if (has_stored)
-        puts("hosts that already had these files ran no new check; `phalanx mirrors` shows the age "
-             "of their verdicts");
+        cli_error("push: hosts that already had these files ran no new check; `phalanx mirrors` "
+                  "shows the age of their verdicts");
     printf("%zu of %zu hosts loaded the files\n", host_count, host_count);
 }
 
@@ -116,6 +125,6 @@ enum cli_exit push_conclude(const struct push_rollout *r) {
                              "their logs",
                   r->pushed->folder->prefix);
     else if (tally.missing > 0)
-        mirror_explain_missing(&r->all, flags, STORED_BUT);
+        mirror_explain_missing(&r->all, flags, STORED_BUT, r->pushed->folder->prefix);
     return tally.failed > 0 ? CLI_EXIT_ERROR : CLI_EXIT_GAVE_UP;
 }
