@@ -269,7 +269,9 @@ void store__env_reclaim_space(struct store_env *env) {
 
 void store__env_pass_reserve(struct store_env *from, struct store_env *to) {
     (void)drop_reserve(from); /* else it is freed with the file */
-    (void)allocate_reserve(to);
+    /* While puts go on, the log needs the last free space until the old file is gone. */
+    if (from->promised_bytes == 0 || store__env_free_bytes(to) >= 2 * to->reserve_bytes)
+        (void)allocate_reserve(to);
 }
 
 /* ---- Allocating space ---------------------------------------------------------------------- */
