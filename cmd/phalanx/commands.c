@@ -344,7 +344,8 @@ const struct cli_command cli_commands[] = {
      "Reads the data directories of stopped members and applies the newest log to its end. Writes\n"
      "that only the lost members had are gone, so the revision is bumped and watchers list again.\n"
      "With BACKUP_URL set, the writes in the continuous backup are kept too.\n"
-     "-data-dir is a new directory, or one of the DIRs, whose data is then set aside.",
+     "-data-dir is a new directory, or one of the DIRs, whose data is then set aside.\n"
+     "With -replace, it may hold other data. A snapshot file can take the place of DIR.",
      1, SIZE_MAX, FLAGS(BUILDING, FLAG(NO_BUMP), FLAG(ALLOW_PLAINTEXT)), cli_run_recover},
     {"backup now", "", NULL, "upload a new base of the backup, and wait for it",
      "It also confirms that a moved data directory, or an empty folder, may be used.\n"
