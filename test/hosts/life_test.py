@@ -239,8 +239,8 @@ def rejoin(life):
 
 def replace_a_leaked_certificate(life):
     life.first.run(printed("Revoke a certificate"))
-    wait_until(lambda: life.first.run("runuser -u shop -- bash || echo refused", printed(APPLICATION, 2)) == "refused\n",
-               60, "the revocation")
+    as_shop = "runuser -u shop -- bash || echo refused"
+    wait_until(lambda: life.first.run(as_shop, printed(APPLICATION, 2)) == "refused\n", 60, "the revocation")
     life.first.run(printed("Renew a certificate"))
 
 

@@ -137,7 +137,8 @@ def a_cluster_without_a_key_resets_its_root_password(story):
     start(hosts)
     expect("UNAUTHENTICATED" in hosts[0].run("! phalanx get color -timeout 60s 2>&1"))
     on_all(hosts, f"sed -i 's/^#CLUSTER_KEY=/CLUSTER_KEY=none,/' {SETTINGS}; systemctl restart phalanx")
-    hosts[0].run(f". {SETTINGS}; PHALANX_CLUSTER_KEY=${{CLUSTER_KEY#none,}} " + printed("Reset a lost password"), "new\n")
+    with_key = f". {SETTINGS}; PHALANX_CLUSTER_KEY=${{CLUSTER_KEY#none,}} "
+    hosts[0].run(with_key + printed("Reset a lost password"), "new\n")
     hosts[0].run("phalanx put color blue -user root:new -timeout 60s")
 
 
