@@ -6,7 +6,7 @@ import urllib.request
 
 from member import ETCD, PHALANX
 from support import NotApplicable, expect, main, test
-from support.etcd_member import Member, bootstrap
+from support.etcd_member import Member, bootstrap, initial_cluster
 from support.tls import Authority
 
 NO_TLS = {"peer_cert_file": None, "peer_key_file": None, "peer_trusted_ca_file": None}
@@ -47,13 +47,14 @@ def start(members):
     return members
 
 
-def start_with_system_ca(story, *certificates):
-    members = etcd_members(story)
+def start_with_system_ca(story, *certificates, last_host="127.0.0.1"):
+    members = etcd_members(story, "abc"[:len(certificates)])
     for member, own in zip(members, certificates, strict=True):
         url = member.peer_url.replace("http:", "https:")
         member.settings["SSL_CERT_FILE"] = str(own.ca)
         member.flags.update(listen_peer_urls=url, initial_advertise_peer_urls=url, peer_cert_file=own.cert,
                             peer_key_file=own.key)
+    members[-1].flags["initial_advertise_peer_urls"] = url.replace("127.0.0.1", last_host)
     return start(members)
 
 
@@ -70,9 +71,6 @@ def own_certificates_of_a_system_ca_need_a_ca_file(story):
     [other] = issue(story, "c")
     expect_check(members[0], 2, "would refuse b", cert_file=other.cert, key_file=other.key, trusted_ca_file=other.ca,
                  listen_client_urls=members[0].client_url.replace("http:", "https:"))
-    members[1].kill()
-    expect_check(members[0], 2, "no certificate but its own")
-    members[1].run().wait_for_writes()
     expect_conversion(members, peer_trusted_ca_file=certificates[0].ca)
 
 
@@ -86,6 +84,24 @@ def allowed_names_replace_the_ca_file(story):
 @test
 def a_shared_certificate_needs_no_ca_file(story):
     expect_conversion(start_with_system_ca(story, *issue(story, "a") * 2))
+
+
+@test
+def stopped_members_may_share_a_certificate_that_is_valid_for_all_their_hosts(story):
+    authority = Authority(story.directory, "ca")
+    shared, own = authority.issue("all", "IP:127.0.0.1", "DNS:localhost"), authority.issue("a", "IP:127.0.0.1")
+    members = start_with_system_ca(story, shared, shared, shared, last_host="localhost")
+    for member in members:
+        member.kill()
+    expect_check(members[0], 2, "no certificate but its own", peer_cert_file=own.cert, peer_key_file=own.key)
+    expect_check(members[0], 0, "unless c has the same peer certificate")
+    expect_conversion(members)
+
+
+@test
+def a_shared_certificate_that_etcd_never_used_needs_no_ca_file(story):
+    [shared] = issue(story, "a")
+    expect_conversion(start(etcd_members(story, peer_cert_file=shared.cert, peer_key_file=shared.key)))
 
 
 @test
@@ -126,6 +142,20 @@ def outdated_initial_flags_must_not_replace_the_stored_urls(story):
     expect_check(members[0], 2, "Update --initial-cluster", initial_cluster=outdated,
                  initial_advertise_peer_urls=old[0])
     expect_conversion(members, initial_cluster=outdated)
+
+
+@test
+def outdated_flags_are_a_warning_if_the_member_reaches_a_majority(story):
+    certificates = issue(story, "abc")
+    a, b, _ = members = start_with_system_ca(story, *certificates)
+    for member in members:
+        member.flags["peer_trusted_ca_file"] = certificates[0].ca
+    a.flags["initial_advertise_peer_urls"] = a.peer_urls()[0].replace("127.0.0.1", "127.0.0.2")
+    old_url = b.new_url().replace("http:", "https:")
+    a.flags["initial_cluster"] = initial_cluster(*members).replace(b.peer_urls()[0], old_url)
+    expect_check(a, 0, "warning: b is at")
+    expect_check(a, 0, "not valid for the host name 127.0.0.2")
+    expect_conversion(members)
 
 
 @test

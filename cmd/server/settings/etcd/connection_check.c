@@ -11,6 +11,7 @@
 #define PEER_CA_ADVICE \
     "Give every member --peer-trusted-ca-file. For a public CA, give --peer-cert-allowed-cn or " \
     "--peer-cert-allowed-hostname instead"
+#define URL_ADVICE "Update --initial-cluster and --initial-advertise-peer-urls to the URLs above"
 
 /* ---- Clients --------------------------------------------------------------------------------- */
 
@@ -49,7 +50,10 @@ struct peer_check {
     const struct settings *given;
     const struct settings *converted;
     uint64_t own_id;
-    size_t verified_count; /* of the other members' certificates */
+    size_t verified_count;       /* of the other members' certificates */
+    size_t distinct_count;       /* silent members that cannot share this certificate */
+    size_t outdated_count;       /* members that are no longer where the flags say */
+    bool is_valid_at_stored_url; /* this member's certificate */
     struct failure *failure;
 };
 
@@ -71,6 +75,16 @@ static bool trusts_only_own_certificate(const struct settings *s) {
     return is_single;
 }
 
+/* Whether this member's TLS files would be valid for the member `name` at `url`. */
+static bool is_valid_for(const struct settings *own, const char *name, const struct url *url) {
+    char problem[RPC_PROBLEM_BYTES_MAX];
+    struct settings other = *own;
+    snprintf(other.node_id, sizeof other.node_id, "%s", name);
+    snprintf(other.advertise_peer_urls, sizeof other.advertise_peer_urls, "https://%s",
+             url->address);
+    return credentials_check(&other, true, problem) == STATUS_OK;
+}
+
 static enum status check_certificate(struct peer_check *check, const char *name,
                                      const struct url *url) {
     char reason[RPC_PROBLEM_BYTES_MAX];
@@ -80,11 +94,20 @@ static enum status check_certificate(struct peer_check *check, const char *name,
         return FAILURE(check->failure, status,
                        "this member would refuse %s, whose certificate %s. " PEER_CA_ADVICE, name,
                        reason);
-    if (status == STATUS_OK)
+    if (status == STATUS_OK) {
         check->verified_count++;
+        return STATUS_OK;
+    }
+    printf("warning: the certificate of %s was not checked: no TLS response from %s\n", name,
+           url->address);
+    if (!trusts_only_own_certificate(check->given))
+        return STATUS_OK;
+    if (is_valid_for(check->converted, name, url))
+        printf("warning: unless %s has the same peer certificate as this member, give every "
+               "member --peer-trusted-ca-file\n",
+               name);
     else
-        printf("warning: the certificate of %s was not checked: no TLS response from %s\n", name,
-               url->address);
+        check->distinct_count++;
     return STATUS_OK;
 }
 
@@ -92,8 +115,12 @@ static enum status check_peer(void *context, uint64_t id, struct bytes json) {
     struct peer_check *check = context;
     char name[NAME_BYTES_MAX];
     struct url url;
-    if (id == check->own_id || !etcd__read_stored_member(json, name, &url))
+    if (!etcd__read_stored_member(json, name, &url))
         return STATUS_OK;
+    if (id == check->own_id) {
+        check->is_valid_at_stored_url = is_valid_for(check->converted, name, &url);
+        return STATUS_OK;
+    }
     if (url.has_tls && !settings_dials_with_tls(check->given))
         return FAILURE(check->failure, STATUS_INVALID,
                        "%s has an https peer URL, but this member would connect without TLS. Give "
@@ -101,11 +128,11 @@ static enum status check_peer(void *context, uint64_t id, struct bytes json) {
                        name);
     const struct settings_peer *peer = settings__peer_find(check->converted, name);
     if (peer && strcmp(peer->address, url.address) != 0 && !rpc_probe_address(peer->address) &&
-        rpc_probe_address(url.address))
-        return FAILURE(check->failure, STATUS_INVALID,
-                       "%s is at %s, but this member would connect to %s. Update --initial-cluster "
-                       "and --initial-advertise-peer-urls to the URLs above",
-                       name, url.address, peer->address);
+        rpc_probe_address(url.address)) {
+        printf("warning: %s is at %s, but this member would connect to %s. " URL_ADVICE "\n", name,
+               url.address, peer->address);
+        check->outdated_count++;
+    }
     return changes_trust(check->given) ? check_certificate(check, name, &url) : STATUS_OK;
 }
 
@@ -114,15 +141,20 @@ static enum status check_peers(struct peer_check *check, const struct etcd_datab
     (void)signal(SIGPIPE, SIG_IGN); /* a member may close the connection of a probe */
     if (etcd_database_each_member(database, check_peer, check) == STATUS_INVALID)
         return STATUS_INVALID;
-    if (changes_trust(check->given) && check->verified_count == 0 &&
-        trusts_only_own_certificate(check->given))
+    if (2 * check->outdated_count >= database->members.count)
+        return FAILURE(check->failure, STATUS_INVALID,
+                       "this member would not reach a majority. " URL_ADVICE);
+    if (check->verified_count == 0 && check->distinct_count > 0)
         return FAILURE(check->failure, STATUS_INVALID,
                        "this member would trust no certificate but its own. " PEER_CA_ADVICE);
-    if (credentials_check(check->converted, true, problem) != STATUS_OK)
+    if (credentials_check(check->converted, true, problem) == STATUS_OK)
+        return STATUS_OK;
+    if (!check->is_valid_at_stored_url)
         return FAILURE(check->failure, STATUS_INVALID,
                        "%s. Correct --peer-cert-file or --peer-trusted-ca-file; Phalanx uses "
                        "mutual TLS between peers whenever they are set",
                        problem);
+    printf("warning: %s. " URL_ADVICE "\n", problem);
     return STATUS_OK;
 }
 
