@@ -16,6 +16,9 @@ export TEST_SEED=${TEST_SEED:-$PHALANX_SEED}
 export TEST_TIMES=$PWD/build/test-times.tsv
 : >"$TEST_TIMES"
 
+# Some tests read the messages of Bash and other tools.
+export LC_ALL=C.UTF-8 LANGUAGE=
+
 # The tests must reach neither the caller's own cluster nor a proxy.
 unset PHALANX_{ADDR,CONTEXT,USER,TOKEN} "${!PHALANX_TLS@}" {PHALANX_,}CLUSTER_KEY{,_FILE} BACKUP_{URL,KEY,KEY_FILE} "${!AWS_@}"
 export GOENV=${GOENV:-${XDG_CONFIG_HOME:-${HOME:-}/.config}/go/env} # Go keeps the caller's settings
