@@ -5,6 +5,11 @@
 #include "phalanx/client/pager.h"
 #include "phalanx/output/output.h"
 
+#include <poll.h>
+
+/* Time for the reporter to fail too, so that the next watch omits its key. */
+#define DENIED_PAUSE_MS 1000
+
 /* Beyond this many changes, the whole prefix is read. */
 #define CHANGES_MAX 256
 
@@ -198,7 +203,11 @@ static void attempt_watch(void *context, struct rpc_client *client, uint64_t tim
     rpc_client_etcd_watch(client, &request, timeout_ms, take, w, ret_outcome);
     if (w->report_key.len > 0)
         mirror_reporter_set_watched(w->reader.reporter, false);
-    if (w->newest != 0 || ret_outcome->code == RPC_OUT_OF_RANGE)
+    /* The reporter or the next read explains a missing permission. */
+    bool is_denied = w->report_key.len > 0 && ret_outcome->code == RPC_INVALID_ARGUMENT;
+    if (is_denied)
+        (void)poll(NULL, 0, DENIED_PAUSE_MS);
+    if (is_denied || w->newest != 0 || ret_outcome->code == RPC_OUT_OF_RANGE)
         ret_outcome->code = RPC_OK;
 }
 
