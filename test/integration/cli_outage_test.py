@@ -35,6 +35,18 @@ def commands_leave_a_dead_connection_of_a_load_balancer(story):
 
 
 @test
+def a_lock_outlasts_dials_that_reach_the_dead_member_again(story):
+    server = story.server().start()
+    server.put("k", "v")
+    balancer = Balancer(story, server.address)
+    lock = Background(story, balancer.address, "lock", "job", "-ttl", "30s", *JOB).wait_for("running")
+    time.sleep(1)  # between two renewals
+    balancer.unplug(hanging_count=7)
+    time.sleep(30)
+    expect(lock.poll() is None, lock.output())
+
+
+@test
 def a_slow_link_is_not_taken_for_a_dead_one(story):
     sh = Shell(story.server().start().address)
     sh.ok("put", "k", "-", "-timeout", "60s", stdin=b"x" * 700_000 + b"end")

@@ -12,6 +12,9 @@
 #define FAILOVER_RETRY_MS 1000
 #define FAILOVER_MS 8000
 
+/* Three round trips around the world. */
+#define HANDSHAKE_MS 1000
+
 #define REPLACE_MS_MIN 3000
 #define REPLACE_MS_MAX 60000
 
@@ -29,6 +32,10 @@ uint64_t cli_backoff_retry_ms(uint64_t outage_ms) {
     if (outage_ms < FAILOVER_MS)
         return cli_jitter_ms(least(RETRY_MS_MIN + outage_ms, FAILOVER_RETRY_MS));
     return cli_jitter_ms(least(FAILOVER_RETRY_MS * outage_ms / FAILOVER_MS, RETRY_MS_MAX));
+}
+
+uint64_t cli_backoff_hanging_ms(uint64_t outage_ms) {
+    return HANDSHAKE_MS + cli_backoff_retry_ms(outage_ms + HANDSHAKE_MS);
 }
 
 uint64_t cli_backoff_replace_ms(uint64_t outage_ms) {

@@ -14,7 +14,8 @@ uint64_t cli_jitter_ms(uint64_t longest_ms);
 /* From one attempt at a server, which is a request or a dial, to the next one there. */
 uint64_t cli_backoff_retry_ms(uint64_t outage_ms);
 
-/* From opening a connection until another one may be opened in its place. */
+/* From a dial until another one may take its place: while it hangs, and once it has connected. */
+uint64_t cli_backoff_hanging_ms(uint64_t outage_ms);
 uint64_t cli_backoff_replace_ms(uint64_t outage_ms);
 
 #endif

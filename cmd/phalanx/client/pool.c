@@ -79,6 +79,11 @@ static uint64_t retry_ms(const struct cli_pool *pool) {
                  keeps_running(pool) ? pool->timeout_ms : pool->timeout_ms / 8);
 }
 
+static uint64_t hanging_ms(const struct cli_pool *pool) {
+    return least(cli_backoff_hanging_ms(outage_ms(pool)),
+                 keeps_running(pool) ? pool->timeout_ms : pool->timeout_ms / 2);
+}
+
 struct census {
     size_t open_count;
     const struct connection *newest_dial; /* NULL: none is in progress */
@@ -129,7 +134,7 @@ static struct connection *dial(struct cli_pool *pool, const struct cli_route *ro
             oldest = c;
     disconnect(pool, oldest);
     *oldest = (struct connection){RESOLVING, *route, .dialed_at_ms = clock_ms()};
-    oldest->replace_at_ms = oldest->dialed_at_ms + cli_backoff_replace_ms(outage_ms(pool));
+    oldest->replace_at_ms = oldest->dialed_at_ms + hanging_ms(pool);
     allow_redial(pool, oldest, oldest->replace_at_ms);
     return oldest;
 }
@@ -165,10 +170,12 @@ static bool advance(struct cli_pool *pool, struct connection *c, uint64_t wait_m
     if (c->state != CONNECTING)
         return true;
     enum rpc_connection connection = rpc_client_await(c->client, wait_ms, ret_outcome);
-    if (connection == RPC_CONNECTED)
+    if (connection == RPC_CONNECTED) {
         c->state = CONNECTED;
-    else if (connection == RPC_DISCONNECTED)
+        c->replace_at_ms = c->dialed_at_ms + cli_backoff_replace_ms(outage_ms(pool));
+    } else if (connection == RPC_DISCONNECTED) {
         disconnect(pool, c);
+    }
     return connection != RPC_DISCONNECTED;
 }
 
@@ -242,7 +249,15 @@ static void dial_if_due(struct cli_pool *pool) {
         (void)dial(pool, &route);
 }
 
-/* The failed connection whose turn it is; NULL: none. It may hang, so a young dial goes first. */
+static bool is_being_replaced(const struct cli_pool *pool, const struct connection *old) {
+    for (const struct connection *c = pool->connections; c < end_of(pool); c++)
+        if (is_dialing(c) && cli_route_is_same(&c->route, &old->route))
+            return true;
+    return false;
+}
+
+/* The failed connection whose turn it is; NULL: none. An attempt that hangs holds up the dials. So a
+ * young dial goes first, and a connection that is being replaced must pass a health check. */
 static struct connection *find_retry(struct cli_pool *pool) {
     struct connection *next = NULL;
     for (struct connection *c = pool->connections; c < end_of(pool); c++) {
@@ -251,7 +266,12 @@ static struct connection *find_retry(struct cli_pool *pool) {
         if (c->state == FAILED && (next == NULL || c->retry_at_ms < next->retry_at_ms))
             next = c;
     }
-    return next != NULL && clock_ms() >= next->retry_at_ms ? next : NULL;
+    if (next == NULL || clock_ms() < next->retry_at_ms)
+        return NULL;
+    if (!is_being_replaced(pool, next) || rpc_client_is_serving(next->client, STAGGER_MS))
+        return next;
+    next->retry_at_ms = clock_ms() + retry_ms(pool);
+    return NULL;
 }
 
 /* Closes what the connection replaces, and the dials that it has beaten. */
@@ -435,6 +455,5 @@ bool cli_pool_is_dialing(const struct cli_pool *pool, size_t index,
 
 bool cli_pool_has_several(const struct cli_pool *pool) {
     return pool->routes.count > 1 || pool->reported.index != 0 ||
-           (keeps_running(pool) && take_census(pool).open_count > 1) ||
            (!pool->routes.is_pinned && cli_name_has_several_hosts(pool->routes.addresses[0]));
 }

@@ -47,7 +47,7 @@ void cli_pool_fail(struct cli_pool *pool, enum rpc_code code);
 bool cli_pool_is_dialing(const struct cli_pool *pool, size_t index,
                          struct rpc_outcome *ret_outcome);
 
-/* Whether another server or connection could take an attempt that hangs. */
+/* Whether another server could take an attempt that hangs. */
 bool cli_pool_has_several(const struct cli_pool *pool);
 
 /* A pool for probes dials each route once. It has untried routes while some are undialed or still

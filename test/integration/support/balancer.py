@@ -13,6 +13,7 @@ class Balancer:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
         self.pause_s, self.sockets, self.dead = pause_s, [], []
+        self.hanging_count = 0
         story.at_end(lambda: [each.close() for each in (self.listener, *self.sockets)])
         threading.Thread(target=self.accept, args=[int(target.split(":")[1])], daemon=True).start()
 
@@ -21,6 +22,9 @@ class Balancer:
             while True:
                 pair = self.listener.accept()[0], socket.create_connection(("127.0.0.1", port))
                 self.sockets += pair
+                if self.hanging_count > 0:
+                    self.hanging_count -= 1
+                    continue
                 for ends in pair, pair[::-1]:
                     threading.Thread(target=self.carry, args=ends, daemon=True).start()
 
@@ -30,6 +34,7 @@ class Balancer:
                 sink.sendall(data)
                 time.sleep(self.pause_s * len(data) / 16384)
 
-    def unplug(self):
-        """Its connections stay open and silent. New ones work, as if they reached another member."""
-        self.dead = list(self.sockets)
+    def unplug(self, hanging_count=0):
+        """Its connections stay open and silent, and so do the next `hanging_count`. Later ones work, as if they
+        reached another member."""
+        self.dead, self.hanging_count = list(self.sockets), hanging_count
