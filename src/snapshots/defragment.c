@@ -212,9 +212,22 @@ static void job_free(struct job *job) {
     snapshots__leave(s, SNAPSHOTS_DEFRAGMENTED);
 }
 
+/* The state grows during the wait for a compaction, and the copy might then no longer fit. */
+static bool is_urgent(const struct job *job) {
+    struct state_refs *states = job->snapshots->config.states;
+    uint64_t free_bytes, total_bytes, page_bytes, used_bytes;
+    if (job->call ||
+        !store_directory_space(job->snapshots->config.directory, &free_bytes, &total_bytes))
+        return false;
+    struct state_ref *held = state_hold(states);
+    store_state_size(held->store, &page_bytes, &used_bytes);
+    state_release(states, held);
+    return free_bytes < 2 * used_bytes;
+}
+
 static void *run(void *context) {
     struct job *job = context;
-    enum status status = wait_for_compaction(job);
+    enum status status = is_urgent(job) ? STATUS_OK : wait_for_compaction(job);
     report_end(job, status == STATUS_OK ? replace_state(job) : status);
     job_free(job);
     return NULL;

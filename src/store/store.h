@@ -51,8 +51,8 @@ const char *store_directory_problem(const struct store_directory *directory);
 MUST_USE enum status store_directory_set_aside(struct store_directory *directory,
                                                char ret_name[STORE_ASIDE_NAME_BYTES]);
 
-/* Before a closed state is set aside or replaced: if the disk is short of space, returns the state's
- * free pages and reserves to the file system. A corrupt state stays as it is. */
+/* Before a closed state is set aside or replaced: if the disk is short of space, returns the
+ * state's free pages and reserves to the file system. A corrupt state stays as it is. */
 void store_directory_trim(struct store_directory *directory);
 
 /* The disk space that a copy of the closed state and `reserve_bytes` would lack after

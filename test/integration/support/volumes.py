@@ -19,7 +19,7 @@ class Volumes:
         """`megabytes` has the size of each member's volume."""
         self.story = story
         self.cluster = story.cluster(len(megabytes), **{**STEADY, **settings})
-        self.disks = {node: story.disk(megabytes=size) for node, size in zip(self.cluster, megabytes)}
+        self.disks = {node: story.disk(megabytes=size) for node, size in zip(self.cluster, megabytes, strict=True)}
         for node, disk in self.disks.items():
             node.data_dir = disk.path / "data"
         self.cluster.start()

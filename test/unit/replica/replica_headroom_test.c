@@ -1,4 +1,4 @@
-/* When a node near its quota or short of disk space defragments, and what its clients see meanwhile. */
+/* When a node that is short of space defragments, and what its clients see meanwhile. */
 #include "replica/internal.h"
 #include "support/world_peers.h"
 
