@@ -105,8 +105,8 @@ static bool sees_other_cluster(struct lifecycle *l) {
         if (2 * ++foreign >= l->config.expect)
             REFUSE(l,
                    "this node was restored, and %s belongs to another cluster: restore it too, or "
-                   "empty "
-                   "this data directory to join it",
+                   "empty it if it is new. Only if that cluster has a quorum, "
+                   "empty this data directory to join it",
                    peer->name);
     }
     const struct lifecycle_known *member = NULL; /* if possible, not one that has joined blank */

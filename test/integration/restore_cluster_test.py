@@ -49,7 +49,7 @@ def members_restored_from_one_file_form_one_cluster(story):
     cluster["a"].kill()
     cluster["a"].wipe()
     restore(path, cluster["a"])
-    cluster["a"].launch().wait_for_log("refusing to form a cluster.*belongs to another cluster")
+    cluster["a"].launch().wait_for_log("refusing to form a cluster.*belongs to another cluster.*has a quorum.*join it")
 
 
 @test
