@@ -32,7 +32,8 @@ def servers_of(command):
 
 
 def calls_besides_renewals(server):
-    found = re.findall(r'^grpc_server_started_total\{.*"(?:Range|Watch|Txn)".*\} (\d+)', server.http("/metrics")[1], re.M)
+    metrics = server.http("/metrics")[1]
+    found = re.findall(r'^grpc_server_started_total\{.*"(?:Range|Watch|Txn)".*\} (\d+)', metrics, re.M)
     return sum(map(int, found))
 
 
