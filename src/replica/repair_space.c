@@ -14,6 +14,10 @@ _Static_assert(KV_ROOM_NEAR_DISK_PERCENT < STATE_PERCENT,
 /* The time that the file system may take to free the file that a copy has replaced. */
 #define SETTLE_MS 1000
 
+/* The reported disk space falls by at most this share per second, so it halves in 90 s. A file that
+ * fills one member's disk for a moment then costs the cluster no history. */
+#define DECLINE_DIVISOR 128
+
 /* What the state needs for a key besides its name and value, at least. */
 #define KEY_OVERHEAD_BYTES_MIN 48
 
@@ -26,6 +30,7 @@ void replica_set_disks(struct replica *r, struct replica_disks disks) {
         space->settled_at_ms = r->now_ms + SETTLE_MS;
     if (space->measured_at_ms >= space->settled_at_ms)
         space->disk_bytes = r->state_room.disk_bytes;
+    r->status.state_disk_bytes -= r->status.state_disk_bytes / DECLINE_DIVISOR;
     if (r->now_ms >= space->measured_at_ms + MEASURE_MS && !r->is_stopping)
         replica__room_check(r);
 }
@@ -65,10 +70,10 @@ uint64_t replica__copy_missing_bytes(const struct replica *r, uint64_t spare_byt
 }
 
 /* No compaction reaches a member that waits for a snapshot, so only the copy can shrink, and must
- * fit beside the old state. Otherwise, one member's full disk does not cost the cluster history. */
+ * fit beside the old state. */
 uint64_t replica__reported_disk_bytes(const struct replica *r) {
     uint64_t disk = r->repair_space.disk_bytes;
     if (r->repair_space.disks.lacks_snapshot_space)
         return least(disk, 2 * excess(disk, r->state_room.used_bytes));
-    return replica__volume_is_full(r) ? 0 : disk;
+    return disk > r->status.state_disk_bytes ? disk : r->status.state_disk_bytes;
 }

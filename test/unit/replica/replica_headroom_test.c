@@ -232,6 +232,42 @@ static void a_running_copy_does_not_count_as_a_smaller_disk(void **state) {
     world_free(w);
 }
 
+static void only_a_lasting_loss_of_disk_space_reaches_the_leader(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(volume_of(10, 0, 0));
+    report_disks(w, false);
+    w->state_room.disk_bytes = 100 * MIB;
+    report_disks(w, false);
+    assert_true(w->status.state_disk_bytes > 700 * MIB);
+    for (int i = 0; i < 40; i++)
+        report_disks(w, false);
+    assert_int_equal(w->status.state_disk_bytes, 100 * MIB);
+    world_free(w);
+}
+
+/* Returns the compaction revision, ten minutes after 30 overwrites above the soft limit. */
+static int64_t compacted_after_overwrites(const char *value) {
+    struct world *w = given_a_leader(volume_of(500, 0, 0));
+    w->replica->config.history_ms = 3600000;
+    for (int i = 0; i < 30; i++) {
+        (void)world_put(w, "k", value);
+        world_settle(w);
+    }
+    report_disks(w, false);
+    elapse(w, 600000);
+    int64_t revision = w->status.compact_revision;
+    world_free(w);
+    return revision;
+}
+
+static void old_history_stays_if_it_takes_little_space(void **state) {
+    (void)state;
+    static char large[100001];
+    memset(large, 'v', sizeof large - 1);
+    assert_int_equal(compacted_after_overwrites("tiny"), 0);
+    assert_true(compacted_after_overwrites(large) > 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_copy_begins_only_if_its_yield_pays),
@@ -246,6 +282,8 @@ int main(void) {
         cmocka_unit_test(a_volume_is_defragmented_only_for_the_second_copy),
         cmocka_unit_test(a_copy_that_does_not_fit_is_reported_and_delays_no_put),
         cmocka_unit_test(a_running_copy_does_not_count_as_a_smaller_disk),
+        cmocka_unit_test(only_a_lasting_loss_of_disk_space_reaches_the_leader),
+        cmocka_unit_test(old_history_stays_if_it_takes_little_space),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
