@@ -256,13 +256,15 @@ static bool is_being_replaced(const struct cli_pool *pool, const struct connecti
     return false;
 }
 
-/* The failed connection whose turn it is; NULL: none. An attempt that hangs holds up the dials. So a
- * young dial goes first, and a connection that is being replaced must pass a health check. */
+/* The failed connection whose turn it is; NULL: none. An attempt that hangs holds up the dials. So
+ * it waits for the first few, and a connection that is being replaced must pass a health check. */
 static struct connection *find_retry(struct cli_pool *pool) {
+    const struct census census = take_census(pool);
+    if (census.newest_dial != NULL && census.open_count <= PROMPT_CONNECTIONS &&
+        clock_ms() < census.newest_dial->dialed_at_ms + stagger_ms(pool) + STAGGER_MS)
+        return NULL;
     struct connection *next = NULL;
     for (struct connection *c = pool->connections; c < end_of(pool); c++) {
-        if (is_dialing(c) && clock_ms() < c->dialed_at_ms + stagger_ms(pool) + STAGGER_MS)
-            return NULL;
         if (c->state == FAILED && (next == NULL || c->retry_at_ms < next->retry_at_ms))
             next = c;
     }
