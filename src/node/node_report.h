@@ -99,8 +99,8 @@ struct node_digest {
     enum node_role role;
     bool is_ready;
     bool disk_is_full;
-    bool needs_compaction; /* as in node_status; may be false if `disk_is_full` is set */
-    bool can_defragment;   /* as in node_status; false before 2.7 */
+    bool needs_compaction;     /* as in node_status; may be false if `disk_is_full` is set */
+    bool can_defragment;       /* as in node_status; false before 2.7 */
     uint64_t state_disk_bytes; /* as in node_status; 0 before 2.8 */
     uint64_t term;
     uint64_t leader; /* its identity; 0: none known */

@@ -267,8 +267,8 @@ struct pursuit {
 };
 
 /* When an attempt ends, so that a server that hangs leaves time for the others. Renewals are
- * repeated anyway, so their last attempt is as long as the first: a shorter one would take a distant
- * server for a dead one. */
+ * repeated anyway, so their last attempt is as long as the first: a shorter one would take a
+ * distant server for a dead one. */
 static uint64_t attempt_deadline(const struct pursuit *p, bool may_repeat) {
     const struct cli_caller *caller = p->caller;
     if (!cli_pool_has_several(caller->pool))

@@ -91,7 +91,8 @@ const char *cli_caller_hint(const struct rpc_outcome *outcome);
 void cli_caller_ask_member(struct cli_caller *caller, size_t index, uint64_t member,
                            cli_attempt *attempt, void *context, struct rpc_outcome *ret_outcome);
 
-/* The addresses given, for commands that ask each of them; one attempt each with the timeout of probes, and no line. */
+/* The addresses given, for commands that ask each of them; one attempt each with the timeout of
+ * probes, and no line. */
 size_t cli_caller_count(const struct cli_caller *caller);
 const char *cli_caller_address(const struct cli_caller *caller, size_t index);
 struct cli_pool *cli_caller_probes(const struct cli_caller *caller, size_t index);

@@ -15,8 +15,8 @@ struct cli_lookup {
     char routes[CLI_ROUTES_MAX][CLI_ROUTE_BYTES_MAX];
 };
 
-/* `address` is host:port. This starts a lookup, and returns what earlier ones have found. There are no routes if none has succeeded, or if the host
- * is an IP address or localhost. */
+/* `address` is host:port. This starts a lookup, and returns what earlier ones have found. There are
+ * no routes if none has succeeded, or if the host is an IP address or localhost. */
 void cli_look_up(const char *address, struct cli_lookup *ret_lookup);
 
 /* By the lookups so far. One IP address of each family is most likely one host. */

@@ -20,7 +20,8 @@
 #define FIRST_STAGGER_MS 200
 #define CROWD_STAGGER_MS 1000
 
-/* gRPC can wait for only one dial at a time, so the others are polled, less often as time passes. */
+/* gRPC can wait for only one dial at a time, so the others are polled, less often as time
+ * passes. */
 #define POLL_MS_MIN 20
 #define POLL_MS_MAX 200
 
@@ -192,7 +193,8 @@ static struct connection *find_or_dial_first(struct cli_pool *pool) {
     return dial(pool, &route);
 }
 
-/* True: another connection is current now. The dial spans several calls, so it delays no request. */
+/* True: another connection is current now. The dial spans several calls, so it delays no
+ * request. */
 static bool return_to_first(struct cli_pool *pool) {
     struct rpc_outcome ignored;
     if (!keeps_running(pool) || clock_ms() < pool->return_at_ms)

@@ -1,6 +1,6 @@
-/* The connections of one thread to a cluster. Normally there is one. After a failed request it stays
- * open, because the cause may be an election, and other servers are dialed beside it. Requests then
- * take turns among the connections, until one succeeds and the others are closed.
+/* The connections of one thread to a cluster. Normally there is one. After a failed request it
+ * stays open, because the cause may be an election, and other servers are dialed beside it.
+ * Requests then take turns among the connections, until one succeeds and the others are closed.
  *
  *   resolving --> connecting --> connected <--> failed
  *

@@ -41,9 +41,10 @@ struct cli_routes {
 /* Whether both lead to the same IP address and port, under whichever name. */
 bool cli_route_is_same(const struct cli_route *a, const struct cli_route *b);
 
-/* The first untried route, or else the one that was dialed longest ago. With `is_random`, the routes
- * of a name are in random order, so that the clients of a lost node do not all move to the same
- * one. False: none may be dialed at `now_ms`. This starts DNS lookups, but never waits for them. */
+/* The first untried route, or else the one that was dialed longest ago. With `is_random`, the
+ * routes of a name are in random order, so that the clients of a lost node do not all move to the
+ * same one. False: none may be dialed at `now_ms`. This starts DNS lookups, but never waits for
+ * them. */
 bool cli_routes_next(const struct cli_routes *routes, uint64_t now_ms, bool is_random,
                      struct cli_route *ret_route);
 bool cli_routes_has_untried(const struct cli_routes *routes);

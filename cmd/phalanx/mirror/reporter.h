@@ -16,8 +16,8 @@ struct mirror_reporter *mirror_reporter_new(const struct cli_caller *caller,
 void mirror_reporter_set(struct mirror_reporter *reporter, const struct mirror_report *report);
 
 /* The reporter reads its key at each renewal, unless the mirror watches it. The first function
- * returns the key; it is empty while the reporter fails, because a watch might be denied. The second
- * is for the start of the watch, each event and its end. The key is then read once more. */
+ * returns the key; it is empty while the reporter fails, because a watch might be denied. The
+ * second is for the start of the watch, each event and its end. The key is then read once more. */
 struct bytes mirror_reporter_key_to_watch(struct mirror_reporter *reporter);
 void mirror_reporter_set_watched(struct mirror_reporter *reporter, bool is_watched);
 

@@ -56,7 +56,8 @@ enum rpc_client_use {
 /* Before the first call. */
 void rpc_client_set_use(struct rpc_client *client, enum rpc_client_use use);
 
-/* Once a watch has begun, it asks this several times a second. True ends it with RPC_UNAVAILABLE. */
+/* Once a watch has begun, it asks this several times a second. True ends it with
+ * RPC_UNAVAILABLE. */
 typedef bool rpc_client_should_leave(void *context);
 void rpc_client_supervise_watches(struct rpc_client *client, rpc_client_should_leave *should_leave,
                                   void *context);

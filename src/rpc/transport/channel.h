@@ -35,8 +35,9 @@ bool rpc__address_is_valid(const char *address);
 bool rpc__address_is_resolved(const char *address);
 
 /* One TCP connection of its own to a valid address. Connects when first used, and after a failure
- * again within 0.5 s, unless it is patient. Never fails. The channel keeps the IP addresses that the resolver knows now.
- * If there are none, a unary call fails with RPC__LOOKUP_FAILED, and a stream may hang. */
+ * again within 0.5 s, unless it is patient. Never fails. The channel keeps the IP addresses that
+ * the resolver knows now. If there are none, a unary call fails with RPC__LOOKUP_FAILED, and a
+ * stream may hang. */
 grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *credentials,
                                const struct rpc__channel_config *config);
 

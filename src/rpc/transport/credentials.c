@@ -308,7 +308,8 @@ static int on_client_hello(SSL *ssl, int *ret_alert, void *argument) {
     if (context == NULL || !rpc__tls_copy_protocol(context, ssl))
         return SSL_CLIENT_HELLO_ERROR;
     SSL_set_verify(ssl, SSL_CTX_get_verify_mode(context), NULL);
-    /* A gRPC client opens one connection, and OpenSSL's second ticket costs a tenth of a handshake. */
+    /* A gRPC client opens one connection, and OpenSSL's second ticket costs a tenth of a
+     * handshake. */
     CHECK(SSL_set_num_tickets(ssl, 1) == 1);
     return SSL_CLIENT_HELLO_SUCCESS;
 }
