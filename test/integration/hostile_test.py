@@ -472,7 +472,7 @@ def ask_and_never_read(victim, count, streams_each):
 
 @test
 def bounds_answers_that_nobody_takes(story):
-    victim = Victim(story)
+    victim = Victim(story, MEMORY_MB=512)
     victim.server.client().put("large", story.random.randbytes(1 << 20))
     with victim.under("answers that nobody takes", peak_mb=400):
         connections = ask_and_never_read(victim, 1200, 300)
