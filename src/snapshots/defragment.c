@@ -28,7 +28,8 @@ struct job {
     struct callback ended;
     sem_t resumed; /* posted when the loop has handled one of these three */
     struct snapshots *snapshots;
-    struct rpc_call *call; /* NULL: the replica has started the job */
+    struct rpc_call *call;        /* NULL: the replica has started the job */
+    uint64_t defragmented_before; /* the total when the job started */
     struct state_ref *old;
     struct store_defragment *defragment;
     struct store_state *copy; /* set once the copy is the current state */
@@ -97,6 +98,7 @@ static void on_replaced(struct callback *callback) {
     struct job *job = CONTAINER_OF(callback, struct job, replaced);
     const struct snapshots_config *config = &job->snapshots->config;
     config->on_defragmented(config->context, job->room);
+    job->snapshots->defragmented_total++;
     CHECK(sem_post(&job->resumed) == 0);
 }
 
@@ -177,6 +179,10 @@ static enum status replace_state(struct job *job) {
             return STATUS_UNAVAILABLE;
         sleep_ms(POLL_MS);
     }
+    if (!job->call && s->defragmented_total != job->defragmented_before) {
+        snapshots__leave(s, SNAPSHOTS_RECEIVED); /* an operator's request has done the work */
+        return STATUS_OK;
+    }
     job->old = state_hold(s->config.states);
     uint64_t old_bytes = store_state_file_bytes(job->old->store);
     enum status status = copy_state(job);
@@ -243,6 +249,7 @@ static enum status job_start(struct snapshots *snapshots, struct rpc_call *call)
     }
     job->snapshots = snapshots;
     job->call = call;
+    job->defragmented_before = snapshots->defragmented_total;
     CHECK(sem_init(&job->resumed, 0, 0) == 0);
     if (snapshots__start(run, job) == STATUS_OK)
         return STATUS_OK;

@@ -36,6 +36,7 @@ struct snapshots {
     size_t counts[SNAPSHOTS_KINDS];
     bool has_copied; /* a job has left the slot SNAPSHOTS_RECEIVED since snapshots_take_copied() */
     _Atomic raft_index unfit_index; /* of the last snapshot that lacked disk space; 0: none */
+    _Atomic uint64_t defragmented_total;
     bool is_stopping;
     LIST_HEAD(, sending) sendings;
 };
