@@ -15,7 +15,7 @@ expect_caught() { # reason plant option...
     echo "$2: ${out%%$'\n'*}"
 }
 
-expect_caught 'writes do not continue' voter_before_commit --blind
+expect_caught 'writes do not continue' voter_before_commit --blind --go-on --seeds 1..10
 expect_caught 'were never committed' new_term_ends_promotion
 expect_caught 'were never committed' replacement_in_two_steps
 expect_caught 'as started' started_before_commit
