@@ -340,9 +340,16 @@ def requests_that_cannot_wait_in_memory_are_refused_one_by_one(story):
         raise NotApplicable("the server does not measure its memory under a sanitizer")
     place = Neighborhood(story, 2, 128)
     client = place.leader.client()
+    puts = (begin(client, "Put", key=bulk.key(number), value=bytes(200_000)) for number in range(1500))
+    calls, ended = [], []
     with without_commits(place):
-        calls = [begin(client, "Put", key=bulk.key(number), value=bytes(200_000)) for number in range(1500)]
-        wait_until(lambda: any(call.done() for call in calls), 20, "a refusal")
+        for call in puts:
+            calls.append(call)
+            call.add_done_callback(ended.append)
+            if ended:  # on a busy machine, the first puts would time out before the last has started
+                break
+        wait_until(lambda: ended, 20, "a refusal")
+    calls += puts
     failures = [CallFailed("Put", call) for call in calls if call.exception()]
     expect(failures, "nothing was refused")
     expect(all(each.code == grpc.StatusCode.RESOURCE_EXHAUSTED and each.is_not_applied for each in failures),
