@@ -137,6 +137,7 @@ static struct receiver {
     struct kv_identity identity;
     struct event_queue event_queue;
     struct log_writer *writer;
+    struct state_writer *state_writer;
     struct snapshots *snapshots;
     struct rpc_server *server;
     char address[64];
@@ -171,7 +172,10 @@ static void start_receiver(const struct temporary *t) {
     assert_non_null(r->states);
     event_queue_init(&r->event_queue);
     assert_int_equal(log_writer_new(r->log.log, 1, &r->event_queue, &r->writer), STATUS_OK);
+    assert_int_equal(state_writer_new(r->states, &r->event_queue, r->writer, &r->state_writer),
+                     STATUS_OK);
     config.log_writer = r->writer;
+    config.state_writer = r->state_writer;
     assert_int_equal(snapshots_new(&config, &r->snapshots), STATUS_OK);
     start_server(r);
 }
@@ -182,6 +186,7 @@ static void stop_receiver(void) {
     rpc_server_drain(r->server);
     snapshots_free(r->snapshots);
     rpc_server_free(r->server);
+    state_writer_free(r->state_writer);
     log_writer_free(r->writer);
     event_queue_close(&r->event_queue);
     state_refs_free(r->states);
