@@ -49,9 +49,7 @@ static bool passes_check(const struct registration *r) {
     return result.status == 0 && !result.is_overdue;
 }
 
-static void check_if_due(struct registration *r) {
-    if (clock_ms() < r->check_at_ms)
-        return;
+static void run_check(struct registration *r) {
     r->is_healthy = passes_check(r);
     r->check_at_ms = clock_ms() + INTERVAL_MS;
 }
@@ -59,7 +57,8 @@ static void check_if_due(struct registration *r) {
 /* Checks run while the watch stays open. */
 static bool is_wait_over(void *context) {
     struct registration *r = context;
-    check_if_due(r);
+    if (clock_ms() >= r->check_at_ms)
+        run_check(r);
     return !r->is_healthy || clock_ms() >= r->reread_at_ms;
 }
 
@@ -132,12 +131,14 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
     r->job.environment = cli_environment_new((char *const[]){NULL}, 0);
     cli_keeper_start(r->keeper, caller, r->job);
     for (;;) { /* the keeper ends the process */
-        check_if_due(r);
+        run_check(r);
+        bool has_failed =
+            r->is_healthy && (r->started == 0 ? begin(r) : maintain(r)) != CLI_EXIT_OK;
         if (!r->is_healthy) {
             cli_keeper_release(r->keeper, caller);
             report(r, "not registered, because the check fails");
         }
-        if (!r->is_healthy || (r->started == 0 ? begin(r) : maintain(r)) != CLI_EXIT_OK)
+        if (!r->is_healthy || has_failed)
             (void)poll(NULL, 0, INTERVAL_MS);
     }
 }

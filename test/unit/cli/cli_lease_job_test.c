@@ -270,6 +270,7 @@ static void outlast_timeout(enum kv_operation operation, const char *output) {
     *shared_now_ms += 60000;
     await_output(output);
     served.is_unavailable = false;
+    *shared_now_ms += 5000; /* the backoff of a retry that has already failed */
 }
 
 static void a_waiter_keeps_its_place_and_a_service_starts_in_an_outage(void **state) {
