@@ -270,14 +270,15 @@ static void outlast_timeout(enum kv_operation operation, const char *output) {
     *shared_now_ms += 60000;
     await_output(output);
     served.is_unavailable = false;
-    *shared_now_ms += 5000; /* the backoff of a retry that has already failed */
+    for (count = served.counts[operation]; served.counts[operation] == count; served_poll())
+        *shared_now_ms += 5; /* a retry may have failed already, and back off */
 }
 
 static void a_waiter_keeps_its_place_and_a_service_starts_in_an_outage(void **state) {
     (void)state;
     backed_up_put(cluster, "l/a", "");
     served_start("lock l -ttl 1000", SERVICE);
-    SERVE_UNTIL(served.watch_count == 1);
+    SERVE_UNTIL(served.watch_count == 1 && served.counts[KV_LEASE_RENEW] > 0);
     backed_up_put(cluster, "l/a", NULL);
     outlast_timeout(KV_RANGE, "lock:");
     expect_still_running();

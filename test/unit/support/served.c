@@ -185,6 +185,9 @@ int served_setup(void **state) {
     pthread_mutex_lock(&turn);
     rpc_init();
     assert_ok(rpc_server_new(&config, &server));
+    char address[ADDRESS_BYTES_MAX];
+    snprintf(address, sizeof address, "127.0.0.1:%d", rpc_server_port(server));
+    rpc_server_set_leader(server, address);
     rpc_server_start(server);
     return 0;
 }
