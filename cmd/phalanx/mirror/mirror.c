@@ -36,8 +36,7 @@ struct mirror {
     struct mirror_tree tree;
     struct mirror_reader reader;
     struct mirror_rejection rejection;
-    struct mirror_reporter *reporter; /* NULL without -report */
-    struct mirror_report report;      /* the last one */
+    struct mirror_report report; /* the last one */
     char report_key[KEY_BYTES_MAX + 1];
     bool has_updated; /* this process has accepted an update */
     bool is_trusted;  /* the last full read came from a cluster that may be followed */
@@ -60,7 +59,7 @@ static bool has_reported_target(const struct mirror *m) {
 /* A repeated failure keeps its first output. Timestamps in it would otherwise cause a write for
  * each attempt. */
 static void report(struct mirror *m, enum mirror_state state, const char *output) {
-    if (!m->reporter || (state == m->report.state && has_reported_target(m)))
+    if (!m->flags->reports || (state == m->report.state && has_reported_target(m)))
         return;
     m->report = (struct mirror_report){.state = state,
                                        .revision = m->reader.known.last_change,
@@ -73,7 +72,7 @@ static void report(struct mirror *m, enum mirror_state state, const char *output
     cli_tail_add_line(&m->report.output, output);
     if (state == MIRROR_REJECTED)
         mirror_rejection_describe(&m->rejection, &m->report);
-    mirror_reporter_set(m->reporter, &m->report);
+    mirror_reporter_set(m->reader.reporter, &m->report);
 }
 
 /* -once is silent when it succeeds, because cron mails any output. */
@@ -124,7 +123,7 @@ static bool passes_check(struct mirror *m) {
 static bool reload(struct mirror *m, struct cli_tail *ret_output) {
     const struct cli_shell exec = {.command = m->flags->exec,
                                    .timeout_ms = m->flags->exec_timeout_ms,
-                                   .ret_tail = m->reporter ? ret_output : NULL};
+                                   .ret_tail = m->flags->reports ? ret_output : NULL};
     if (exec.command == NULL || !m->has_updated || m->tree.is_loaded)
         return true;
     if (mirror_tree_was_loaded(&m->tree, exec.command) ||
@@ -291,11 +290,11 @@ static enum cli_exit start(void *context, struct cli_caller *caller) {
         cli_caller_set_use(caller, RPC_USE_WATCHES);
     if (!m->flags->reports)
         return follow(m);
-    m->reader.reporter = m->reporter = mirror_reporter_new(caller, m->flags, m->report_key);
-    cli_shell_on_interruption(withdraw_report, m->reporter);
+    m->reader.reporter = mirror_reporter_new(caller, m->flags, m->report_key);
+    cli_shell_on_interruption(withdraw_report, m->reader.reporter);
     enum cli_exit end = follow(m);
     cli_shell_defer_interruptions();
-    mirror_reporter_free(m->reporter);
+    mirror_reporter_free(m->reader.reporter);
     return end;
 }
 
