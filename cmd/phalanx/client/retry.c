@@ -67,7 +67,7 @@ enum cli_next cli_retry_next(struct cli_retry *retry, const struct rpc_outcome *
                              const char *asked) {
     note(retry, outcome);
     bool is_safe = !retry->is_write || retry->has_request_id || !retry->is_open;
-    if (verdict_of(outcome->code) != VERDICT_TRANSIENT || !is_safe)
+    if (!cli_retry_is_transient(outcome->code) || !is_safe)
         return CLI_NEXT_STOP;
     bool names_another = outcome->leader[0] != '\0' && strcmp(outcome->leader, asked) != 0;
     return names_another ? CLI_NEXT_LEADER : CLI_NEXT_SERVER;
@@ -82,7 +82,7 @@ enum cli_exit cli_retry_exit(const struct cli_retry *retry) {
         return CLI_EXIT_UNKNOWN;
     if (retry->code == RPC_NOT_FOUND)
         return CLI_EXIT_NOT_FOUND;
-    if (verdict_of(retry->code) == VERDICT_TRANSIENT)
+    if (cli_retry_is_transient(retry->code))
         return CLI_EXIT_UNAVAILABLE;
     return CLI_EXIT_ERROR;
 }
