@@ -55,11 +55,23 @@ has_docker() {
     command -v dockerd >/dev/null || docker info >/dev/null 2>&1
 }
 
+# For --privileged, Docker 20.10 requests every capability, also those that it does not have itself.
+check_privileged_containers() {
+    local missing
+    if [[ -n ${DOCKER_OPTIONS:-} || $(dockerd --version 2>/dev/null) != *" 20.10."* ]] || docker info >/dev/null 2>&1; then
+        return
+    fi
+    missing=$(setpriv --list-caps | grep -vxFf <(setpriv --dump | sed -n '/bounding set/s/[ ,]/\n/gp') | xargs) || return 0
+    report "release-gate needs a privileged container, which Docker 20.10 cannot start because root lacks the" \
+        "capability $missing; put a newer dockerd first in PATH, such as Debian 13's"
+}
+
 install_packages() {
     scripts/setup.sh all
     has_row "$docker_rows" || return 0
     scripts/setup.sh containers
     has_docker || report "dockerd is not in PATH, and \`docker info\` fails; start Docker, or correct DOCKER_HOST"
+    ! has_row release-gate || check_privileged_containers
 }
 
 has_row_except "workflows|$unprivileged_rows" && check_root

@@ -14,8 +14,8 @@ NOT_CHECKS = {"run", "run-native", "cluster", "help", "help-all", "setup", "prog
               "package", "archive", "dist", "clean", "format", "board", "release-programs", "heap-sweep"}
 PARTS_OF_TIERS = {"test-native", "test-all-native", "integration", "verify-all"}
 
-REAL_TOOLS = ["awk", "bash", "cat", "cp", "cut", "dirname", "git", "grep", "mkdir", "sed", "sh", "sha256sum", "sort",
-              "stat", "touch", "xargs"]
+REAL_TOOLS = ["awk", "bash", "cat", "cp", "cut", "dirname", "echo", "git", "grep", "mkdir", "sed", "sh", "sha256sum",
+              "sort", "stat", "touch", "xargs"]
 READY_MACHINE = {"id": "echo 0", "unshare": "", "micromamba": "", "dockerd": "", "docker": "exit 1",
                  "df": f"echo; echo disk 0 0 {20 << 20}"}
 
@@ -156,6 +156,24 @@ def verify_installs_docker_first_and_only_for_the_rows_that_need_it(story):
     expect("containers" in installed.read_text())
     checkout.mock(docker="")
     expect(checkout.verify("sim", "release-gate") == (0, ["sim", "release-gate"]))
+
+
+@test
+def verify_refuses_a_docker_that_cannot_start_the_privileged_container(story):
+    checkout = Checkout(story)
+    old, new = (f"echo Docker version {version}+dfsg1, build 0" for version in ("20.10.24", "26.1.5"))
+    full, limited = (f'[ "$1" = --dump ] && echo Capability bounding set: {held} || printf "chown\\nsys_resource\\n"'
+                     for held in ("chown,sys_resource", "chown"))
+
+    def runs(row, dockerd, setpriv, options=""):
+        checkout.mock(dockerd=dockerd, setpriv=setpriv)
+        return checkout.verify(row, FAILING=row, DOCKER_OPTIONS=options)[1] == [row]
+
+    expect(not runs("release-gate", old, limited) and "sys_resource" in checkout.errors, checkout.errors)
+    expect(runs("release-gate", old, full) and runs("release-gate", new, limited), checkout.errors)
+    expect(runs("release-gate", old, limited, "--cap-add=SYS_ADMIN") and runs("containers", old, limited))
+    checkout.mock(docker="")
+    expect(runs("release-gate", old, limited), "a running engine has its own capabilities:", checkout.errors)
 
 
 @test
