@@ -32,7 +32,7 @@ backup-faults        release  make backup-faults PERCENT=10 PHALANX_JOBS=4
 backup-s3            release  make backup-s3
 noisy                release  make noisy
 large-entries        release  make large-entries
-volumes              release  make volumes
+volumes              release  make volumes TESTS='a_quarter_of_1_gb_in_large_values little_live_data_on_512_mb'
 systemd              release  make systemd PHALANX_JOBS=4
 examples             release  make etcd-examples
 installers           release  make installers
@@ -47,6 +47,7 @@ migration-all        weekly   make migration
 harmless-faults-all  weekly   make harmless-faults
 mesh-all             weekly   make mesh
 backup-faults-all    weekly   make backup-faults
+volumes-all          weekly   make volumes
 file-systems-all     weekly   make file-systems
 arm64                weekly   make arm64 TESTS='/(record|command|memtable|lmdb_sums|etcd_file|rpc_codec)'
 etcd-e2e             weekly   make etcd-e2e
