@@ -7,6 +7,7 @@ import urllib.request
 from member import ETCD, PHALANX
 from support import NotApplicable, expect, main, test
 from support.etcd_member import Member, bootstrap, initial_cluster
+from support.story import wait_until
 from support.tls import Authority
 
 NO_TLS = {"peer_cert_file": None, "peer_key_file": None, "peer_trusted_ca_file": None}
@@ -156,6 +157,28 @@ def outdated_flags_are_a_warning_if_the_member_reaches_a_majority(story):
     expect_check(a, 0, "warning: b is at")
     expect_check(a, 0, "not valid for the host name 127.0.0.2")
     expect_conversion(members)
+
+
+@test
+def learners_do_not_count_toward_that_majority(story):
+    a, b = start(etcd_members(story))
+    old = [a.new_url(), b.new_url()]
+    a.member("Add", peerURLs=[a.new_url()], isLearner=True)
+    expect_check(a, 2, "would not reach a majority", initial_cluster=f"a={old[0]},b={old[1]}",
+                 initial_advertise_peer_urls=old[0])
+
+
+@test
+def an_outdated_url_of_a_learner_is_a_warning(story):
+    a, b = etcd_members(story)
+    start([a])
+    a.member("Add", peerURLs=b.peer_urls(), isLearner=True)
+    b.run(initial_cluster=initial_cluster(a, b), initial_cluster_state="existing")
+    wait_until(lambda: "b" in a.members(), 60, "that b has joined")
+    a.terminate()
+    a.run(initial_cluster=None).wait_for_writes()
+    old = [a.new_url(), b.new_url()]
+    expect_check(a, 0, "warning: b is at", initial_cluster=f"a={old[0]},b={old[1]}", initial_advertise_peer_urls=old[0])
 
 
 @test

@@ -49,10 +49,11 @@ static enum status check_clients(const struct settings_etcd_differences *differe
 struct peer_check {
     const struct settings *given;
     const struct settings *converted;
+    const struct node_conversion *members;
     uint64_t own_id;
     size_t verified_count;       /* of the other members' certificates */
     size_t distinct_count;       /* silent members that cannot share this certificate */
-    size_t outdated_count;       /* members that are no longer where the flags say */
+    size_t outdated_count;       /* voters that are no longer where the flags say */
     bool is_valid_at_stored_url; /* this member's certificate */
     struct failure *failure;
 };
@@ -131,7 +132,8 @@ static enum status check_peer(void *context, uint64_t id, struct bytes json) {
         rpc_probe_address(url.address)) {
         printf("warning: %s is at %s, but this member would connect to %s. " URL_ADVICE "\n", name,
                url.address, peer->address);
-        check->outdated_count++;
+        if (node_conversion_roles(check->members, id) & NODE_ETCD_VOTER)
+            check->outdated_count++;
     }
     return changes_trust(check->given) ? check_certificate(check, name, &url) : STATUS_OK;
 }
@@ -141,7 +143,7 @@ static enum status check_peers(struct peer_check *check, const struct etcd_datab
     (void)signal(SIGPIPE, SIG_IGN); /* a member may close the connection of a probe */
     if (etcd_database_each_member(database, check_peer, check) == STATUS_INVALID)
         return STATUS_INVALID;
-    if (2 * check->outdated_count >= database->members.count)
+    if (2 * check->outdated_count >= node_conversion_count(check->members, NODE_ETCD_VOTER))
         return FAILURE(check->failure, STATUS_INVALID,
                        "this member would not reach a majority. " URL_ADVICE);
     if (check->verified_count == 0 && check->distinct_count > 0)
@@ -160,7 +162,8 @@ static enum status check_peers(struct peer_check *check, const struct etcd_datab
 
 enum status etcd__check_connections(const struct settings *given, const struct settings *converted,
                                     const struct recovery_trial *trial, struct failure *failure) {
-    struct peer_check check = {given, converted, trial->member_id, .failure = failure};
+    struct peer_check check = {given, converted, &trial->database->members, trial->member_id,
+                               .failure = failure};
     enum status status = check_clients(&given->etcd_differences, trial, failure);
     if (status != STATUS_OK || trial->database->members.count < 2 || settings_is_alone(converted))
         return status;
