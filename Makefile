@@ -371,13 +371,11 @@ file-systems: programs ## run the full-disk, crash, defragmentation and restore 
 	cmake --build --preset release --target phalanx-history phalanx-load
 	test/hosts/run.sh file_systems
 
+# `life` is one long case that mostly waits, so the other scripts run beside it.
 systemd: programs ## run the Debian package, its upgrade and the runbooks under systemd; needs root
 	scripts/setup.sh test
 	scripts/setup.sh systemd
-	test/upgrade/run.sh -- test/hosts/run.sh life
-	test/hosts/run.sh systemd
-	test/hosts/run.sh mistakes
-	test/hosts/run.sh mirror_units
+	test/upgrade/run.sh -- sh -c 'echo life mistakes systemd mirror_units | xargs -n1 -P2 test/hosts/run.sh'
 
 kubelet: programs ## run the Helm chart, the StatefulSet and kubeadm under a real kubelet; needs root; STAGES= selects
 	scripts/setup.sh test
