@@ -21,6 +21,7 @@
 #define TERM 5
 #define KEYS 100
 #define APPLIED 50
+#define RESERVE_BYTES (2 * MIB)
 
 /* Only a broken transfer reaches this. */
 #define PATIENCE_MS 120000
@@ -165,6 +166,7 @@ static void start_receiver(const struct temporary *t) {
     fixture_open(&r->log, t);
     struct snapshots_config config = {.identity = &r->identity,
                                       .directory = r->log.directory,
+                                      .state.reserve_bytes = RESERVE_BYTES,
                                       .event_queue = &r->event_queue};
     assert_int_equal(store_state_open(r->log.directory, 0, &config.state, &store, &meta),
                      STATUS_OK);
@@ -303,6 +305,57 @@ static void a_peer_that_cannot_install_it_does_not_have_it(void **state) {
     send_to(2, receiver.address); /* it may be tried again */
     snapshots_done(receiver.snapshots, offered(), STATUS_STALE);
     assert_came_back(true);
+    stop_both();
+}
+
+/* ---- Disk space ------------------------------------------------------------------------------ */
+
+static bool has_reserve(void) {
+    struct state_ref *held = state_hold(receiver.states);
+    uint64_t file_bytes = store_state_file_bytes(held->store);
+    state_release(receiver.states, held);
+    return file_bytes >= RESERVE_BYTES;
+}
+
+/* Whether the receiver gives up its reserve for a snapshot that ends with `status`. */
+static bool lends_to_snapshot(enum status status) {
+    send_to(2, receiver.address);
+    struct replica_install *install = offered();
+    bool is_lending = !has_reserve();
+    snapshots_done(receiver.snapshots, install, status);
+    assert_came_back(status == STATUS_STALE);
+    wait_until_busy_is(receiver.snapshots, false);
+    return is_lending;
+}
+
+static void the_reserve_is_lent_only_after_a_full_disk_and_always_returns(void **state) {
+    static const enum status failures[] = {STATUS_DISK_FULL, STATUS_ABORTED, STATUS_STALE};
+    start_both(*state, false);
+    assert_false(lends_to_snapshot(STATUS_ABORTED));
+    assert_false(lends_to_snapshot(STATUS_DISK_FULL));
+    assert_true(snapshots_lack_space(receiver.snapshots, APPLIED - 1));
+    assert_false(snapshots_lack_space(receiver.snapshots, APPLIED));
+    for (size_t i = 0; i < sizeof failures / sizeof failures[0]; i++) {
+        assert_true(lends_to_snapshot(failures[i]));
+        assert_true(has_reserve());
+    }
+    stop_both();
+}
+
+static void a_copy_is_reported_while_it_runs_and_once_after_its_end(void **state) {
+    start_both(*state, false);
+    assert_false(snapshots_take_copied(receiver.snapshots));
+    send_to(2, receiver.address);
+    struct replica_install *install = offered();
+    assert_true(snapshots_take_copied(receiver.snapshots));
+    assert_true(snapshots_take_copied(receiver.snapshots));
+    snapshots_done(receiver.snapshots, install, STATUS_STALE);
+    assert_came_back(true);
+    wait_until_busy_is(receiver.snapshots, false);
+    wait_until_busy_is(sender.snapshots, false);
+    assert_true(snapshots_take_copied(receiver.snapshots));
+    assert_false(snapshots_take_copied(receiver.snapshots));
+    assert_false(snapshots_take_copied(sender.snapshots));
     stop_both();
 }
 
@@ -470,6 +523,8 @@ int main(void) {
         STORY(a_peer_takes_it_and_goes_on_from_there),
         STORY(a_peer_that_needs_it_no_more_counts_as_having_it),
         STORY(a_peer_that_cannot_install_it_does_not_have_it),
+        STORY(the_reserve_is_lent_only_after_a_full_disk_and_always_returns),
+        STORY(a_copy_is_reported_while_it_runs_and_once_after_its_end),
         STORY(another_identity_or_cluster_is_refused),
         STORY(what_no_member_has_signed_is_refused),
         STORY(one_is_received_at_a_time),

@@ -1,4 +1,5 @@
 /* Flushes that take several transactions, and what a crash between them leaves. */
+#include "store/defragment.h"
 #include "support/state_fixture.h"
 
 #include <setjmp.h>
@@ -321,6 +322,75 @@ static void a_start_removes_what_filled_the_disk(void **state) {
     state_close(&f);
 }
 
+/* ---- Space for a second copy ----------------------------------------------------------------- */
+
+#define DISK_BYTES (64 * MIB)
+#define RESERVE_BYTES (4 * MIB)
+
+static struct state_fixture given_a_small_disk(struct temporary *t) {
+    if (!temporary_mount(t, DISK_BYTES)) {
+        print_message("skipped: no permission to mount a tmpfs\n");
+        skip();
+    }
+    return (struct state_fixture){.options.reserve_bytes = RESERVE_BYTES};
+}
+
+static uint64_t free_bytes_of(const struct state_fixture *f) {
+    uint64_t free_bytes, total_bytes;
+    assert_true(store_directory_space(f->directory, &free_bytes, &total_bytes));
+    return free_bytes;
+}
+
+/* Trims the closed state while `spare_bytes` are free, and opens it. Returns the bytes freed. */
+static uint64_t trim(struct state_fixture *f, const struct temporary *t, size_t spare_bytes) {
+    store_state_close(f->state);
+    f->state = NULL;
+    temporary_fill(t, spare_bytes);
+    uint64_t before = free_bytes_of(f);
+    store_directory_trim(f->directory);
+    uint64_t after = free_bytes_of(f);
+    temporary_unfill(t);
+    assert_int_equal(try_crash(f, t), STATUS_OK);
+    return after - before;
+}
+
+static void only_a_short_disk_trims_the_reserve_and_the_journal(void **state) {
+    struct state_fixture f = given_a_small_disk(*state);
+    struct kv_flush flush = begin_change(&f, *state, 1);
+    assert_true(write_parts(&f, &flush, 1000));
+    assert_int_equal(trim(&f, *state, DISK_BYTES), 0);
+    uint64_t file_bytes = store_state_file_bytes(f.state);
+    /* The journal is larger than the records that stay in the file. */
+    assert_in_range(trim(&f, *state, MIB), file_bytes, file_bytes + f.options.journal_bytes);
+    assert_changed(&f);
+    state_close(&f);
+}
+
+static void trimming_keeps_the_journal_of_a_half_flush(void **state) {
+    struct state_fixture f = given_a_small_disk(*state);
+    (void)begin_change(&f, *state, 3);
+    assert_in_range(trim(&f, *state, MIB), RESERVE_BYTES / 2, DISK_BYTES);
+    assert_changed(&f);
+    state_close(&f);
+}
+
+static void an_abandoned_defragmentation_leaves_the_space_as_it_was(void **state) {
+    struct state_fixture f = given_a_small_disk(*state);
+    open_sliced(&f, *state);
+    for (int is_short = 0; is_short < 2; is_short++) {
+        struct store_defragment *copy;
+        temporary_fill(*state, is_short ? 2 * RESERVE_BYTES : DISK_BYTES);
+        assert_true(store_state_has_room(f.state));
+        uint64_t room_bytes = store_state_room(f.state).bytes;
+        assert_int_equal(store_defragment_new(f.directory, f.state, 0, &copy), STATUS_OK);
+        assert_int_equal(store_state_file_bytes(f.state) < RESERVE_BYTES, is_short);
+        store_defragment_free(copy);
+        assert_true(store_state_file_bytes(f.state) >= RESERVE_BYTES);
+        assert_int_equal(store_state_room(f.state).bytes, room_bytes);
+    }
+    state_close(&f);
+}
+
 /* ---- Damage ---------------------------------------------------------------------------------- */
 
 static void damaged_journal_of_a_half_flush_is_refused(void **state) {
@@ -411,7 +481,7 @@ static void snapshot_waits_for_the_end_of_a_flush(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, temporary_setup, temporary_teardown)
 
-int main(void) {
+int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         TEST(large_flush_takes_several_transactions),
         TEST(small_flush_takes_one),
@@ -431,5 +501,12 @@ int main(void) {
         TEST(walk_that_a_flush_came_into_proves_nothing),
         TEST(snapshot_waits_for_the_end_of_a_flush),
     };
+    const struct CMUnitTest mounting[] = {
+        TEST(only_a_short_disk_trims_the_reserve_and_the_journal),
+        TEST(trimming_keeps_the_journal_of_a_half_flush),
+        TEST(an_abandoned_defragmentation_leaves_the_space_as_it_was),
+    };
+    if (argc > 1 && strcmp(argv[1], "--mounts") == 0)
+        return cmocka_run_group_tests(mounting, NULL, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
