@@ -4,6 +4,7 @@
 import shutil
 
 from support import bulk, expect, main, test
+from support.cluster import reserve_port
 from support.overwrites import copies
 from support.shell import Shell
 from support.story import wait_until
@@ -137,6 +138,24 @@ def rejoin_moves_nothing_unless_a_second_copy_fits(story):
     volumes.disks[follower].fill(leave_bytes=60 * bulk.MIB)
     follower.launch("--rejoin")
     follower.wait_for_log("set aside the contents")
+
+
+@test
+def rejoin_needs_space_only_before_it_begins_a_move(story):
+    disk = story.disk(64)
+    node = story.server(disk.path / "data", NODE_ID="a", LOG_RESERVE_MB=16, STATE_RESERVE_MB=6).start()
+    node.kill()
+    disk.fill(leave_bytes=10 * bulk.MIB)
+    expect(node.launch("--rejoin").exit_status() == 2, "a single node was advised to delete its state", node.log())
+    node.settings["PEERS"] = f"b=127.0.0.1:{reserve_port(story)}"
+    expect(node.launch("--rejoin").exit_status() == 1 and "more disk space" in node.log(), node.log())
+    (node.data_dir / "aside-1.part").mkdir()  # as a kill leaves it before the first of the moves
+    for situation in "the move has begun", "the flag has stayed in a template":
+        node.launch("--rejoin")
+        wait_until(lambda: node.is_serving() or not node.is_running(), 20, "that it serves or exits")
+        expect(node.is_serving(), situation, node.log())
+        node.kill()
+        disk.fill(leave_bytes=2 * bulk.MIB)
 
 
 @test

@@ -40,6 +40,7 @@ static const char *open_directory(unsigned flags, struct node_directory found) {
 #define OPEN(flags, ...) open_directory(flags, (struct node_directory){__VA_ARGS__})
 #define ETCD(kind) .member = NODE_MEMBER_##kind, .fingerprint = 3
 #define STORES .has_stores = true, .last_index = 9
+#define HALF_MOVED .has_aside = true, .has_unfinished_aside = true
 
 static void etcds_data_replaces_only_stores_that_no_cluster_has_used(void **state) {
     (void)state;
@@ -122,6 +123,28 @@ static void rejoin_needs_a_way_back_if_there_is_data(void **state) {
     assert_string_equal(OPEN(REJOIN, STORES), "stop");
     assert_string_equal(OPEN(REJOIN, .record.founding = NODE_FOUNDS_NONE), "stop");
     assert_string_equal(OPEN(REJOIN, .has_stores = true), "aside record open");
+}
+
+static void a_start_finishes_only_a_move_of_empty_stores(void **state) {
+    (void)state;
+    given_blank();
+    assert_string_equal(OPEN(0, HALF_MOVED), "aside open");
+    assert_string_equal(OPEN(0, HALF_MOVED, .has_unfinished_restore = true), "open");
+    assert_string_equal(OPEN(0, HALF_MOVED, .record.founding = NODE_FOUNDS_RESTORED), "open");
+    assert_string_equal(OPEN(0, HALF_MOVED, .record.founding = NODE_FOUNDS_NONE), "open");
+    node.config.is_alone = true;
+    assert_string_equal(OPEN(0, HALF_MOVED), "open");
+}
+
+static void a_blank_node_may_be_renamed_unless_it_has_set_data_aside(void **state) {
+    (void)state;
+    const struct lifecycle_action *open = &node.last[LIFECYCLE_ACTION_OPEN_LOG];
+    given_blank();
+    start();
+    assert_true(open->open.renames_blank);
+    record->founding = NODE_FOUNDS_NONE;
+    start();
+    assert_false(open->open.renames_blank);
 }
 
 static void a_lone_node_that_may_have_a_cluster_creates_none(void **state) {
@@ -432,6 +455,8 @@ int main(void) {
         TEST(a_conversion_is_recorded_before_the_log_opens),
         TEST(only_a_member_of_a_larger_cluster_is_forced),
         TEST(rejoin_needs_a_way_back_if_there_is_data),
+        TEST(a_start_finishes_only_a_move_of_empty_stores),
+        TEST(a_blank_node_may_be_renamed_unless_it_has_set_data_aside),
         TEST(a_lone_node_that_may_have_a_cluster_creates_none),
         TEST(another_name_is_adopted_only_on_request_or_as_etcd),
         TEST(older_data_stays_aside_until_the_node_was_a_member_again),

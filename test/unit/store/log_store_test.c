@@ -78,6 +78,29 @@ static void a_blank_log_becomes_a_new_node_unless_it_has_promised(void **state) 
     fixture_close(&f);
 }
 
+static void a_log_with_a_cluster_or_restored_data_never_becomes_a_new_node(void **state) {
+    struct log_fixture f = {.options = {.promise_note = "promise"}};
+    fixture_open(&f, *state);
+    raft_id before = f.summary.identity.id;
+    f.options.default_name = "second";
+    assert_int_equal(store_log_join(f.log, 7), STATUS_OK);
+    fixture_reopen(&f, *state);
+    assert_int_equal(f.summary.identity.id, before);
+
+    const struct raft_configuration members = fixture_voters(1, 5);
+    const struct store_log_install install = {.index = 5,
+                                              .term = 1,
+                                              .configuration = &members,
+                                              .state_generation = 1};
+    assert_int_equal(store_log_install(f.log, &install, &(struct store_log_installed){0}),
+                     STATUS_OK);
+    assert_int_equal(store_log_detach(f.log), STATUS_OK);
+    fixture_reopen(&f, *state);
+    assert_int_equal(f.summary.identity.cluster_id, 0);
+    assert_string_equal(f.summary.identity.name, "host");
+    fixture_close(&f);
+}
+
 static void adopts_another_name_with_all_that_it_holds(void **state) {
     struct log_fixture f = {.options = {.name = "n1", .is_sole_voter = true}};
     fixture_open(&f, *state);
@@ -577,6 +600,7 @@ int main(int argc, char **argv) {
         TEST(each_start_stores_a_new_pair),
         TEST(directory_name_wins_over_the_default),
         TEST(a_blank_log_becomes_a_new_node_unless_it_has_promised),
+        TEST(a_log_with_a_cluster_or_restored_data_never_becomes_a_new_node),
         TEST(adopts_another_name_with_all_that_it_holds),
         TEST(refuses_a_different_name_and_tells_its_own),
         TEST(refuses_to_begin_anew_where_a_state_is),
