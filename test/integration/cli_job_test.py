@@ -135,6 +135,11 @@ def a_registration_follows_its_check_and_outlasts_its_lease(story):
         check.with_suffix(".new").write_text(text)
         check.with_suffix(".new").rename(check)
         wait_for_value(sh, value)
+    leases = sh.json("lease", "list")
+    check.with_suffix(".new").write_text("echo true >check; return 1")  # fails only once
+    check.with_suffix(".new").rename(check)
+    wait_until(lambda: sh.json("lease", "list") != leases, 10, "that one failed check revokes the lease")
+    wait_for_value(sh, b"a")
     for words in ("lease", "revoke", *sh.json("lease", "list")), ("delete", "web"):
         sh.ok(*words)
         wait_for_value(sh, b"a")

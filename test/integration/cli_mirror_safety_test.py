@@ -196,6 +196,32 @@ def a_signal_between_two_files_leaves_a_whole_revision(story):
 
 
 @test
+def a_failed_write_of_any_file_leaves_the_last_revision(story):
+    sh, out = Site(story), story.directory / "out"
+    failing = preloading(story, """#include <errno.h>
+        #include <string.h>
+        #include <sys/uio.h>
+        ssize_t write(int fd, void *data, size_t len) {
+            if (len != 3 || memcmp(data, "bad", 3) != 0) return writev(fd, &(struct iovec){data, len}, 1);
+            errno = EIO;
+            return -1;
+        }""")
+    write(sh, *(f"put c/{name} x" for name in FILLER))  # a partial update fails first, and then a full one
+    mirror = Background(story, sh.address, "mirror", "c/", out, "-report", "-hostname", "host", **failing)
+
+    def update(files, state):
+        wanted = write(sh, *(f"put c/{name} {text}" for name, text in files.items())), state
+        wait_until(lambda: [(it["target_revision"], it["state"]) for it in sh.json("mirrors")["mirrors"]] == [wanted],
+                   60, f"the report {wanted}")
+
+    good = dict.fromkeys("az", "good")
+    for name in good:
+        update(good, "loaded")
+        update(dict.fromkeys(good, "new") | {name: "bad"}, "failed")
+        expect(files_in(out) == FILLER | good, name, mirror.output())
+
+
+@test
 def only_the_check_has_a_time_limit_by_default(story):
     sh = Site(story)
     write(sh, "put c/a 1")

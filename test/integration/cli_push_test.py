@@ -61,7 +61,13 @@ def deletes_only_keys_whose_files_are_known_to_be_gone(story):
     write(folder, {"a": b"1", "private/b": b"1"})
     sh.fails(USAGE, "push", path, "", "-delete", says=["PREFIX"])
     unreadable = preloading(story, """#include <errno.h>
-        int openat(int parent, const char *name, int flags) { errno = EACCES; return -1; }""")
+        #include <sys/syscall.h>
+        #include <unistd.h>
+        int openat(int parent, const char *name, int flags) {
+            if (name[0] != 'a') return syscall(SYS_openat, parent, name, flags, 0);
+            errno = EACCES;
+            return -1;
+        }""")
     status, _, err = run("push", path, "app", "-delete", PHALANX_ADDR=sh.address, **unreadable)
     expect(status == ERROR and b"files/a: Permission denied" in err and sh.ok("scan") == before, err)
     expect(changes(sh.json("push", path, "app")) == ["create app/a", "create app/private/b"])

@@ -108,6 +108,17 @@ def a_recovery_passes_the_revision_of_data_that_was_set_aside(story):
 
 
 @test
+def the_oldest_data_that_was_set_aside_counts_behind_unreadable_data(story):
+    restored = Restored(story)
+    shutil.rmtree(restored.node.data_dir / "aside-1")
+    for _ in range(3):
+        succeed(story, "snapshot", "restore", restored.snapshot, *into(restored.node))
+    (restored.node.data_dir / "aside-2/state/data.mdb").write_bytes(b"corrupt")
+    succeed(story, "recover", restored.snapshot, *into(restored.node))
+    restored.expect_higher_revision(b"saved")
+
+
+@test
 def a_bump_that_is_too_small_is_corrected_as_advised(story):
     restored = Restored(story)
     restore = ("snapshot", "restore", restored.snapshot, "-data-dir", restored.node.data_dir)
