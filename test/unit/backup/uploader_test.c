@@ -147,6 +147,45 @@ static void entries_that_the_log_has_lost_are_replaced_by_a_base(void **state) {
     assert_int_equal(world.base_count, 2);
 }
 
+/* The followers report logs from these indexes on, but upload nothing. */
+static void given_a_leader_without_entry_2(raft_index first_of_b, raft_index first_of_c) {
+    raft_index first;
+    b->first_index = first_of_b;
+    c->first_index = first_of_c;
+    start_cluster(3);
+    commit();
+    flush();
+    commit();
+    assert_ok(store_log_cut(world.log.log, 2, &first));
+}
+
+static void a_gap_waits_a_while_for_a_member_that_has_the_entry(void **state) {
+    (void)state;
+    given_a_leader_without_entry_2(2, 3);
+    run_s(15);
+    assert_int_equal(a->shown.gaps_total, 0);
+    run_s(20);
+    assert_int_equal(a->shown.gaps_total, 1);
+}
+
+static void a_gap_does_not_wait_if_no_member_has_the_entry(void **state) {
+    (void)state;
+    given_a_leader_without_entry_2(3, 3);
+    run_s(4);
+    assert_int_equal(a->shown.gaps_total, 1);
+}
+
+static void a_follower_uploads_the_next_entry_only_if_the_leader_lacks_it(void **state) {
+    (void)state;
+    a->first_index = b->first_index = 2;
+    start_cluster(2);
+    stop(a);
+    a->is_scripted = true;
+    assert_false(uploads_a_write());
+    a->first_index = 3;
+    assert_true(uploads_a_write());
+}
+
 static void clock_errors_are_noted_in_the_archive(void **state) {
     (void)state;
     start_cluster(2);
@@ -508,6 +547,9 @@ int main(void) {
         TEST(a_write_that_waits_over_two_seconds_is_reported),
         TEST(a_deleted_segment_is_uploaded_again),
         TEST(entries_that_the_log_has_lost_are_replaced_by_a_base),
+        TEST(a_gap_waits_a_while_for_a_member_that_has_the_entry),
+        TEST(a_gap_does_not_wait_if_no_member_has_the_entry),
+        TEST(a_follower_uploads_the_next_entry_only_if_the_leader_lacks_it),
         TEST(clock_errors_are_noted_in_the_archive),
         TEST(only_the_committing_leader_knows_the_exact_time_of_an_entry),
         TEST(a_slow_upload_stays_visible_for_a_while),

@@ -26,6 +26,7 @@ struct member {
     bool is_scripted;         /* it has no uploader, and the test sets `told` */
     struct node_backup shown;
     raft_index needs_log_after;
+    raft_index first_index; /* of its log, as it reports it */
 };
 
 static struct {
@@ -143,6 +144,7 @@ static void exchange_reports(struct member *m) {
                                                                  world.members[number].is_scripted,
                                                  .digest = {.leader = leader_id(),
                                                             .archive = world.members[number].told}};
+        report.members[i].digest.log.first = world.members[number].first_index;
     }
     backup_uploader_report(m->uploader, &report);
     m->told = report.members[0].digest.archive;

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -268,6 +269,60 @@ static void old_history_stays_if_it_takes_little_space(void **state) {
     assert_true(compacted_after_overwrites(large) > 0);
 }
 
+#define OVERWRITES 60
+
+struct shortage {
+    uint64_t disk_mb;
+    uint64_t peer_disk_mb; /* 0: unknown */
+    uint64_t quota_mb;     /* 0: none */
+    uint64_t live_mb;      /* in other keys than the overwritten one */
+    bool is_history_fixed;
+};
+
+/* Returns how many overwrites of 100 kB are left, after a shortage in a state of 31 MiB. */
+static int64_t kept_after(unsigned seconds, struct shortage shortage) {
+    static char value[100001];
+    memset(value, 'v', sizeof value - 1);
+    struct world *w = given_a_leader(volume_of(31, 0, 0));
+    w->replica->config.history_ms = 3600000;
+    w->replica->config.is_history_fixed = shortage.is_history_fixed;
+    for (unsigned left = 10 * (unsigned)shortage.live_mb + OVERWRITES; left > 0; left--) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "%u", left > OVERWRITES ? left : 0);
+        (void)world_put(w, key, value);
+        world_settle(w);
+    }
+    w->state_room.disk_bytes = shortage.disk_mb * MIB;
+    w->state_room.reserve_bytes = 0;
+    if (shortage.quota_mb > 0)
+        w->state_room.quota_bytes = shortage.quota_mb * MIB;
+    const struct replica_disks disks = {.peer_disk_bytes = shortage.peer_disk_mb * MIB};
+    for (unsigned i = 0; i < seconds; i++) {
+        replica_set_disks(w->replica, disks);
+        elapse(w, 1000);
+    }
+    int64_t kept = w->status.revision - w->status.compact_revision;
+    world_free(w);
+    return kept < OVERWRITES ? kept : OVERWRITES;
+}
+
+#define KEPT_AFTER(seconds, ...) kept_after(seconds, (struct shortage){__VA_ARGS__})
+
+/* A share of the disk always stays: 1 MiB of 32. */
+static void recent_history_shrinks_only_if_a_copy_needs_the_space_and_can_fit(void **state) {
+    (void)state;
+    assert_in_range(KEPT_AFTER(30, .disk_mb = 32, .live_mb = 15), 10, 16);
+    assert_int_equal(KEPT_AFTER(30, .disk_mb = 32, .live_mb = 17), OVERWRITES);
+    assert_int_equal(KEPT_AFTER(30, .disk_mb = 32, .is_history_fixed = true), OVERWRITES);
+    assert_int_equal(KEPT_AFTER(30, .disk_mb = 80, .quota_mb = 32), OVERWRITES);
+}
+
+static void a_peers_disk_costs_history_only_if_that_helps_the_peer(void **state) {
+    (void)state;
+    assert_in_range(KEPT_AFTER(600, .disk_mb = 80, .peer_disk_mb = 8, .live_mb = 3), 0, 10);
+    assert_int_equal(KEPT_AFTER(600, .disk_mb = 80, .peer_disk_mb = 8, .live_mb = 5), OVERWRITES);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_copy_begins_only_if_its_yield_pays),
@@ -284,6 +339,8 @@ int main(void) {
         cmocka_unit_test(a_running_copy_does_not_count_as_a_smaller_disk),
         cmocka_unit_test(only_a_lasting_loss_of_disk_space_reaches_the_leader),
         cmocka_unit_test(old_history_stays_if_it_takes_little_space),
+        cmocka_unit_test(recent_history_shrinks_only_if_a_copy_needs_the_space_and_can_fit),
+        cmocka_unit_test(a_peers_disk_costs_history_only_if_that_helps_the_peer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
