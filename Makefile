@@ -191,19 +191,22 @@ fuzz: setup ## build and run each fuzz target; FUZZ_SECONDS=10
 	cmake --build --preset fuzz
 	ctest --preset fuzz
 
+# Only the first simulator uses both cores, so the others run two at a time.
 sim: build ## simulate 10,000 seeded clusters with crashes, partitions and disk faults
 	build/bin/phalanx-sim --seeds $(SEEDS) --jobs 2
-	build/bin/bootstrap-sim --seeds $(SEEDS)
-	build/bin/bootstrap-sim --story --seeds $(SEEDS)
-	build/bin/bootstrap-sim --etcd --seeds $(SEEDS)
-	build/bin/bootstrap-sim --runbooks --seeds $(SEEDS)
-	build/bin/admission-sim 1 2000
-	build/bin/members-sim --seeds $(SEEDS)
-	build/bin/members-sim --links --seeds $(SEEDS)
-	build/bin/members-sim --lag --seeds $(SEEDS)
-	build/bin/members-sim --space --seeds $(SEEDS)
-	build/bin/gossip-sim --seeds $(SEEDS)
-	build/bin/gossip-sim --calm 10 --seeds 1..50
+	printf 'build/bin/%s\n' \
+	  'bootstrap-sim --seeds $(SEEDS)' \
+	  'bootstrap-sim --story --seeds $(SEEDS)' \
+	  'bootstrap-sim --etcd --seeds $(SEEDS)' \
+	  'bootstrap-sim --runbooks --seeds $(SEEDS)' \
+	  'admission-sim 1 2000' \
+	  'members-sim --seeds $(SEEDS)' \
+	  'members-sim --links --seeds $(SEEDS)' \
+	  'members-sim --lag --seeds $(SEEDS)' \
+	  'members-sim --space --seeds $(SEEDS)' \
+	  'gossip-sim --seeds $(SEEDS)' \
+	  'gossip-sim --calm 10 --seeds 1..50' \
+	  | xargs -t -L1 -P2 env
 
 fresh-seeds: ## the simulators and the stress test, with seeds that follow from the clock
 	now=$$(date +%s); $(MAKE) sim stress SEED=$$now SEEDS=$$now..$$((now + 9999))
