@@ -6,8 +6,10 @@ import subprocess
 import time
 
 from support import expect, main, test
+from support.background import Background
 from support.client import Client
 from support.cluster import STEADY
+from support.mirrors import wait_for_files
 from support.scene import ask, enable, login
 from support.shell import OK, Shell, run
 from support.story import patient, wait_until
@@ -112,6 +114,20 @@ def a_stream_with_a_certificate_gets_a_retryable_error_when_authentication_is_en
     said = ask(client, WATCH)
     expect("created" in said and "canceled" not in said, said)
     client.close()
+
+
+@test
+def an_idle_mirror_keeps_its_token_alive(story):
+    lifetime_s = 12
+    sh = Shell(story.server(BCRYPT_COST=4, AUTH_TOKEN_S=lifetime_s).start().address)
+    for step in ("put c/a before -timeout 60s", "user add root:a", "user grant root root", "auth enable"):
+        sh.ok(*step.split())
+    token = sh.ok("login", "root", stdin=b"a\n").decode().strip()
+    Background(story, sh.address, "mirror", "c/", "out", PHALANX_TOKEN=token)
+    wait_for_files(story.directory / "out", {"a": "before"})
+    time.sleep(2 * lifetime_s + 2)
+    sh.ok("put", "c/a", "after", "-user", "root:a")
+    wait_for_files(story.directory / "out", {"a": "after"})
 
 
 if __name__ == "__main__":
