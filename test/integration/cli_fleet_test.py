@@ -3,11 +3,10 @@
 import contextlib
 import re
 import socket
-import subprocess
 import time
 
 from support import expect, main, test
-from support.background import Background
+from support.background import Background, servers_of
 from support.balancer import Balancer
 from support.keyed import OLD
 from support.mirrors import wait_for_files
@@ -23,12 +22,6 @@ def silent_server(story):
     listener = socket.create_server(("127.0.0.1", 0))
     story.at_end(listener.close)
     return listener, f"127.0.0.1:{listener.getsockname()[1]}"
-
-
-def servers_of(command):
-    """The address of each of its connections. gRPC may map IPv4 to IPv6."""
-    lines = subprocess.check_output(["ss", "-Htnp", "state", "established"], text=True).splitlines()
-    return ["127.0.0.1:" + line.split()[3].rpartition(":")[2] for line in lines if f"pid={command.pid}," in line]
 
 
 def calls_besides_renewals(server):

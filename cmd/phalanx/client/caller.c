@@ -530,7 +530,12 @@ enum cli_exit cli_caller_etcd(struct cli_caller *caller, const char *command,
         .retry = {.is_write = is_write, .has_request_id = may_repeat},
     };
     struct etcd_attempt attempt = {request, txn, ret_response, &p.retry};
+    ret_response->cluster_id = 0; /* a request that was done already has no response */
     pursue(&p, true, attempt_etcd, &attempt);
+    /* `phalanx watch` sends no such request, so it keeps a stream that works. A new one could fail,
+     * because the history is compacted or the token has expired. */
+    if (p.outcome.code == RPC_OK && ret_response->cluster_id != 0)
+        cli_pool_allow_return(caller->pool, ret_response->cluster_id, caller->login.token);
     return conclude(&p, command, is_write ? &write_advice : &read_advice, "");
 }
 

@@ -51,6 +51,8 @@ struct cli_pool {
     uint64_t timeout_ms;
     uint64_t outage_at_ms; /* 0: the last request has succeeded */
     uint64_t return_at_ms;
+    uint64_t cluster_id; /* 0: the pool does not return */
+    const char *token;
     unsigned seen_outages;
 };
 
@@ -182,6 +184,23 @@ static bool advance(struct cli_pool *pool, struct connection *c, uint64_t wait_m
 
 /* ---- Returning to the first address ---------------------------------------------------------- */
 
+void cli_pool_allow_return(struct cli_pool *pool, uint64_t cluster_id, const char *token) {
+    pool->cluster_id = keeps_running(pool) ? cluster_id : 0;
+    pool->token = token;
+}
+
+/* A reinstalled host that has started alone is healthy too, but lacks the keys and leases. */
+static bool serves_same_cluster(const struct cli_pool *pool, struct rpc_client *client) {
+    struct node_status status;
+    struct rpc_outcome outcome;
+    char version[VERSION_BYTES_MAX];
+    if (!rpc_client_is_serving(client, RETURN_CHECK_MS))
+        return false;
+    rpc_client_set_token(client, pool->token);
+    rpc_client_status(client, RETURN_CHECK_MS, &status, version, sizeof version, &outcome);
+    return outcome.code == RPC_OK && status.cluster_id == pool->cluster_id;
+}
+
 /* Outside an outage, only a connection to the first address is open beside the current one. */
 static struct connection *find_or_dial_first(struct cli_pool *pool) {
     struct cli_route route;
@@ -197,14 +216,14 @@ static struct connection *find_or_dial_first(struct cli_pool *pool) {
  * request. */
 static bool return_to_first(struct cli_pool *pool) {
     struct rpc_outcome ignored;
-    if (!keeps_running(pool) || clock_ms() < pool->return_at_ms)
+    if (pool->cluster_id == 0 || clock_ms() < pool->return_at_ms)
         return false;
     struct connection *before = pool->current;
     if (!cli_routes_is_first(&pool->routes, &before->route)) {
         struct connection *first = find_or_dial_first(pool);
         if (advance(pool, first, 0, &ignored) && is_dialing(first))
             return false;
-        if (first->state != CLOSED && rpc_client_is_serving(first->client, RETURN_CHECK_MS)) {
+        if (first->state != CLOSED && serves_same_cluster(pool, first->client)) {
             first->state = CONNECTED;
             pool->current = first;
         } else {
@@ -354,7 +373,7 @@ enum rpc_connection cli_pool_connect(struct cli_pool *pool, uint64_t until_ms, u
 /* ---- Results --------------------------------------------------------------------------------- */
 
 void cli_pool_succeed(struct cli_pool *pool) {
-    bool may_return = keeps_running(pool) && take_census(pool).open_count > 1 &&
+    bool may_return = pool->cluster_id != 0 && take_census(pool).open_count > 1 &&
                       !cli_routes_is_first(&pool->routes, &pool->current->route);
     for (struct connection *c = pool->connections; c < end_of(pool); c++) {
         if (c == pool->current)

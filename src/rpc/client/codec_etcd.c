@@ -266,8 +266,10 @@ static bool decode_renew(struct bytes body, upb_Arena *arena, struct kv_response
     const etcdserverpb_LeaseKeepAliveResponse *renewed = PARSE(LeaseKeepAliveResponse, body, arena);
     if (renewed == NULL)
         return false;
-    *ret_response = (struct kv_response){.lease = etcdserverpb_LeaseKeepAliveResponse_ID(renewed),
-                                         .ttl_s = etcdserverpb_LeaseKeepAliveResponse_TTL(renewed)};
+    *ret_response =
+        to_response(etcdserverpb_LeaseKeepAliveResponse_header(renewed), &(struct kv_result){0});
+    ret_response->lease = etcdserverpb_LeaseKeepAliveResponse_ID(renewed);
+    ret_response->ttl_s = etcdserverpb_LeaseKeepAliveResponse_TTL(renewed);
     return true;
 }
 

@@ -25,3 +25,9 @@ class Background(subprocess.Popen):
     def wait_for(self, text):
         wait_until(lambda: text in self.output(), 30, f"{text!r} from {self.args}")
         return self
+
+
+def servers_of(command):
+    """The address of each of its connections. gRPC may map IPv4 to IPv6."""
+    lines = subprocess.check_output(["ss", "-Htnp", "state", "established"], text=True).splitlines()
+    return ["127.0.0.1:" + line.split()[3].rpartition(":")[2] for line in lines if f"pid={command.pid}," in line]

@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""A running command returns to its first address only if it can go on there."""
+import time
+
+from support import expect, main, test
+from support.background import Background, servers_of
+from support.cluster import STEADY
+from support.mirrors import wait_for_files
+from support.shell import Shell
+from support.story import wait_until
+
+JOB = "--", "sh", "-c", "echo running; sleep 1000"
+RETURN_S = 30  # a command tries its first address within 20 s, and moves at its next renewal
+ROOT = "-user", "root:secret"
+
+
+def start_without_first(story):
+    """Returns a shell for the leader, the stopped member, and an address list that begins with that member."""
+    cluster = story.cluster(3, BCRYPT_COST=4, **STEADY).start()
+    leader = cluster.leader()
+    first, sh = cluster.others(leader)[0], Shell(leader.address)
+    sh.ok("put", "c/a", "before", "-timeout", "60s")
+    first.terminate()
+    return sh, first, f"{first.address},{leader.address}"
+
+
+def start_commands(story, addresses, **environment):
+    mirror = Background(story, addresses, "mirror", "c/", "out", **environment)
+    service = Background(story, addresses, "register", "web", "a", "-ttl", "15s", *JOB, **environment)
+    watch = Background(story, addresses, "watch", "c/a", "-from", "1", **environment)
+    wait_for_files(story.directory / "out", {"a": "before"})
+    return mirror, service.wait_for("running"), watch.wait_for("before")
+
+
+@test
+def commands_return_with_their_login_and_a_watch_survives_a_compaction(story):
+    sh, first, addresses = start_without_first(story)
+    for step in ("user add root:secret", "user grant root root", "user add app:secret", "role add app",
+                 "role grant app readwrite c/ -prefix", "role grant app readwrite web", "user grant app app",
+                 "auth enable"):
+        sh.ok(*step.split())
+    mirror, service, watch = start_commands(story, addresses, PHALANX_USER="app:secret")
+    revisions = [sh.json("put", "other", "x", *ROOT)["revision"] for _ in range(3)]
+    sh.ok("compact", str(revisions[-1]), *ROOT)
+    first.launch()
+    time.sleep(RETURN_S)
+    wait_until(lambda: servers_of(mirror) + servers_of(service) == 3 * [first.address], 60, "that both return")
+    expect(servers_of(watch) == [sh.address], watch.output())
+    sh.ok("put", "c/a", "after", *ROOT)
+    watch.wait_for("after")
+
+
+@test
+def commands_ignore_another_cluster_at_their_first_address(story):
+    sh, first, addresses = start_without_first(story)
+    _, service, watch = start_commands(story, addresses)
+    holder = Background(story, addresses, "lock", "job", "-ttl", "15s", *JOB).wait_for("running")
+    other = Shell(story.server(GRPC_ADDR=first.address).start().address)
+    time.sleep(RETURN_S)
+    expect(holder.poll() is None, holder.output())
+    expect(sh.ok("get", "web") == b"a" and other.ok("scan", "") == b"", service.output())
+    sh.ok("put", "c/a", "after")
+    wait_for_files(story.directory / "out", {"a": "after"})
+    watch.wait_for("after")
+
+
+if __name__ == "__main__":
+    main()
