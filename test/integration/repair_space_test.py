@@ -141,6 +141,29 @@ def rejoin_moves_nothing_unless_a_second_copy_fits(story):
 
 
 @test
+def a_snapshot_is_installed_although_a_second_reserve_does_not_fit(story):
+    volumes = with_live_data(story, 2, STATE_RESERVE_MB=64)
+    follower = volumes.follower()
+    volumes.leave_behind(follower, 4)
+    volumes.disks[follower].fill(leave_bytes=60 * bulk.MIB)
+    follower.launch()
+    wait_until(lambda: "snapshot installed" in follower.log() or not follower.is_running(), PATIENCE_S, "the snapshot")
+    expect(follower.is_running())
+    volumes.overwrite(4)
+    volumes.expect_return(follower)
+    [state] = follower.data_dir.glob("state.*/data.mdb")
+    wait_until(lambda: state.stat().st_size > 64 * bulk.MIB, 60, "that the new state has its reserve")
+
+
+@test
+def a_reserve_that_does_not_fit_takes_no_space(story):
+    disk = story.disk(64)
+    node = story.server(disk.path / "data", LOG_RESERVE_MB=2, STATE_OVERLAY_MB=4, STATE_RESERVE_MB=100).start()
+    expect(shutil.disk_usage(disk.path).free > 20 * bulk.MIB)
+    wait_until(lambda: node.status().disk_is_full, 60, "that the node reports its lack of space")
+
+
+@test
 def rejoin_needs_space_only_before_it_begins_a_move(story):
     disk = story.disk(64)
     node = story.server(disk.path / "data", NODE_ID="a", LOG_RESERVE_MB=16, STATE_RESERVE_MB=6).start()

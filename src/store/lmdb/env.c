@@ -120,18 +120,19 @@ static enum status check_length(const struct store_env *env, int fd,
 }
 
 /* Keep the blocks that the file has, and add the reserve if the disk has space. The node starts on
- * a full disk too: it can still read, and write what is essential. */
+ * a full disk too: it can still read, and write what is essential. Only store__reserve_extend()
+ * checks the free space first; a failed allocation on ext4 would keep all of it. */
 static enum status open_reserve(struct store_env *env, int fd, uint64_t file_bytes) {
     uint64_t used = atomic_load(&env->used_pages) * env->page_bytes;
-    uint64_t wanted = used + env->reserve_bytes;
-    const uint64_t steps[] = {wanted > file_bytes ? wanted : file_bytes, file_bytes, used};
-    enum status status = STATUS_DISK_FULL;
-    for (size_t i = 0; i < sizeof steps / sizeof *steps && status == STATUS_DISK_FULL; i++)
-        status = store__reserve_open(&env->reserve, fd, 0, steps[i]);
+    enum status status = store__reserve_open(&env->reserve, fd, 0, file_bytes);
+    if (status == STATUS_DISK_FULL)
+        status = store__reserve_open(&env->reserve, fd, 0, used);
     if (status == STATUS_DISK_FULL) {
         env->has_holes = true; /* it is a sparse copy, or a crash came while its space was lent */
         env->reserve.can_allocate = false;
     }
+    if (status == STATUS_OK)
+        status = store__reserve_extend(&env->reserve, used + env->reserve_bytes, used);
     return status == STATUS_DISK_FULL ? STATUS_OK : status;
 }
 

@@ -9,6 +9,15 @@ struct store_install {
     bool is_finished;
 };
 
+/* Once the log names the new state, that state must open, also on a full disk. */
+static enum status create_journal(const char *folder) {
+    struct store_journal journal;
+    enum status status = store__journal_open(folder, 0, &journal);
+    if (status == STATUS_OK)
+        store__journal_close(&journal);
+    return status;
+}
+
 enum status store_install_new(struct store_directory *directory, uint64_t generation,
                               struct store_install **ret_install) {
     CHECK(generation > 0);
@@ -27,6 +36,8 @@ enum status store_install_new(struct store_directory *directory, uint64_t genera
         status = store__directory_join(directory, name, path);
     if (status == STATUS_OK)
         status = store__draft_keep_sums(install->build.draft, path);
+    if (status == STATUS_OK)
+        status = create_journal(path);
     if (status == STATUS_OK)
         *ret_install = install;
     else

@@ -209,9 +209,27 @@ static void lost_log_is_noticed_by_any_generation(void **state) {
     fixture_close(&f);
 }
 
+static void a_finished_snapshot_opens_on_a_full_disk(void **state) {
+    if (!temporary_mount(*state, 64 * MIB)) {
+        print_message("skipped: no permission to mount a tmpfs\n");
+        skip();
+    }
+    struct log_fixture f = {0};
+    struct kv_meta meta;
+    struct store_snapshot_info info;
+    struct stream *s = make_stream(*state, &meta);
+    fixture_open(&f, *state);
+    assert_int_equal(build(&f, 1, s, s->len, &info), STATUS_OK);
+    name_in_the_log(&f, 1, &info);
+    temporary_fill(*state, 0);
+    assert_int_equal(applied_index(&f, 1), 50);
+    free(s);
+    fixture_close(&f);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, temporary_setup, temporary_teardown)
 
-int main(void) {
+int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         TEST(installed_state_is_the_sent_one),
         TEST(crash_before_the_log_names_it_leaves_the_old_state),
@@ -222,5 +240,8 @@ int main(void) {
         TEST(interrupted_rebuild_of_a_lost_state_is_not_taken_for_current),
         TEST(lost_log_is_noticed_by_any_generation),
     };
+    const struct CMUnitTest mounting[] = {TEST(a_finished_snapshot_opens_on_a_full_disk)};
+    if (argc > 1 && strcmp(argv[1], "--mounts") == 0)
+        return cmocka_run_group_tests(mounting, NULL, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
