@@ -27,6 +27,9 @@ ON_RELEASE = env PHALANX_SERVER="$(RELEASE_BIN)/phalanx-server" PHALANX_CLI="$(R
 
 CHAOS = $(ON_RELEASE) scripts/chaos.sh $(if $(PHALANX_SEED),--seed $(PHALANX_SEED))
 
+# Runs each line of its input as a command, and fails if any of them fails.
+TWO_AT_A_TIME = xargs -t -L1 -P2 env
+
 # With cgroup v2, `make large-entries`, `mesh` and `noisy` must run under a command that gives them a cgroup.
 ifneq ($(and $(wildcard /sys/fs/cgroup/cgroup.controllers),$(wildcard /run/systemd/system)),)
 UNDER ?= systemd-run --scope -p Delegate=yes
@@ -206,7 +209,7 @@ sim: build ## simulate 10,000 seeded clusters with crashes, partitions and disk 
 	  'members-sim --space --seeds $(SEEDS)' \
 	  'gossip-sim --seeds $(SEEDS)' \
 	  'gossip-sim --calm 10 --seeds 1..50' \
-	  | xargs -t -L1 -P2 env
+	  | $(TWO_AT_A_TIME)
 
 fresh-seeds: ## the simulators and the stress test, with seeds that follow from the clock
 	now=$$(date +%s); $(MAKE) sim stress SEED=$$now SEEDS=$$now..$$((now + 9999))
@@ -261,11 +264,14 @@ heap-sweep: programs ## search every method for memory that admission does not c
 
 mesh: release-programs ## chaos in five emulated regions, also with loss, large values and the previous version; needs root
 	scripts/setup.sh test
-	$(CHAOS) --driver mesh --rounds $(call scaled,10)
-	$(CHAOS) --driver lossy --rounds $(call scaled,5)
-	test/upgrade/run.sh -- $(CHAOS) --driver mixed --rounds $(call scaled,5)
-	PHALANX_ROUNDS=1 $(ON_RELEASE) /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays
-	test/upgrade/run.sh -- $(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/fleet_test.py
+	test/upgrade/run.sh -- true # builds the previous version
+	printf '%s\n' \
+	  'test/upgrade/run.sh -- $(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/fleet_test.py' \
+	  '$(CHAOS) --driver mesh --rounds $(call scaled,10)' \
+	  '$(CHAOS) --driver lossy --rounds $(call scaled,5)' \
+	  'test/upgrade/run.sh -- $(CHAOS) --driver mixed --rounds $(call scaled,5)' \
+	  'PHALANX_ROUNDS=1 $(ON_RELEASE) /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays' \
+	  | $(TWO_AT_A_TIME)
 
 harmless-faults: release-programs ## overlap faults that damage no data; the cluster must recover by itself; needs root
 	scripts/setup.sh test

@@ -24,7 +24,7 @@ asan                 release  make asan-unit
 stress               release  make stress SEED=$seed
 tsan                 release  make tsan-threads TESTS='grpc_threads|stream_permissions|shutdown|watch|tls_renewal|gateway_streams'
 upgrade              release  make upgrade PHALANX_JOBS=3
-migration            release  make migration RELEASES='3.5.36 3.7.4' PHALANX_JOBS=4
+migration            release  make migration RELEASES='3.5.36 3.7.4' PHALANX_JOBS=8
 harmless-faults      release  make harmless-faults PERCENT=10
 robustness           release  make robustness
 mesh                 release  make mesh PERCENT=10

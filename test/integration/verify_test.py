@@ -60,7 +60,7 @@ def the_rows_that_depend_on_grpc_test_the_shipped_build(_):
     for target in ("upgrade", "mesh", "noisy", "harmless-faults", "etcd-e2e", "etcd-tests", "robustness"):
         commands = commands_of(target)
         tests = [line for line in commands[commands.index("scripts/dist/for_tests.sh") + 1:]
-                 if not re.search(r"setup\.sh|heap_test", line)]
+                 if not re.search(r"setup\.sh|heap_test|run\.sh -- true|^printf|xargs", line)]
         expect(tests and all("dist/tested/bin/phalanx-server" in line for line in tests), target, tests)
 
 
