@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 struct search {
     const char *root;
@@ -62,13 +63,25 @@ bool cgroup_cpu_quota(const char *folder, uint64_t *ret_quota_us, uint64_t *ret_
     return true;
 }
 
+/* Without a cgroup namespace, a container mounts only its own subtree. A group inside it is then
+ * found without the first components of its path. */
+static const char *mounted_part(const char *top, const char *group) {
+    char folder[PATH_MAX];
+    for (const char *part = strchr(group, '/'); part; part = strchr(part + 1, '/')) {
+        int len = snprintf(folder, sizeof folder, "%s%s", top, part);
+        if (len > 0 && (size_t)len < sizeof folder && access(folder, F_OK) == 0)
+            return part;
+    }
+    return group;
+}
+
 /* In a container the group's path may be that of the host, while its own files are at the top. So
  * every level counts, whether the ones below it exist or not. */
 static void visit_group(const struct search *search, const char *mount, const char *group) {
     char folder[PATH_MAX];
     (void)snprintf(folder, sizeof folder, "%s/sys/fs/cgroup/%s", search->root, mount);
     char *below = folder + strlen(folder);
-    (void)snprintf(below, sizeof folder - strlen(folder), "%s", group);
+    (void)snprintf(below, sizeof folder - strlen(folder), "%s", mounted_part(folder, group));
     for (char *end = below + strlen(below); end; end = strrchr(below, '/')) {
         *end = '\0';
         search->visit(search->context, folder);

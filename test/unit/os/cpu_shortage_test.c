@@ -38,6 +38,19 @@ static void counts_the_throttled_periods_of_a_parent_in_version_1(void **state) 
     assert_int_equal(since(*state, before).limit_millicores, 125);
 }
 
+static void finds_a_nested_group_in_a_container_that_sees_the_hosts_paths(void **state) {
+    temporary_write(*state, "proc/self/cgroup", "2:cpu:/docker/id/node\n");
+    temporary_write(*state, "sys/fs/cgroup/cpu/node/cpu.cfs_quota_us", "10000\n");
+    temporary_write(*state, "sys/fs/cgroup/cpu/node/cpu.cfs_period_us", "80000\n");
+    const struct cpu_counters before = counters(*state);
+    set_throttled(*state, "cpu/node", 100);
+    assert_int_equal(since(*state, before).throttled_ms, 8000);
+
+    /* On the host the whole path exists, and /node is an unrelated group. */
+    temporary_write(*state, "sys/fs/cgroup/cpu/docker/id/node/cpu.cfs_quota_us", "-1\n");
+    assert_int_equal(since(*state, before).throttled_ms, 0);
+}
+
 static void takes_the_worst_of_nested_limits_in_version_2(void **state) {
     temporary_write(*state, "proc/self/cgroup", "0::/pod/node\n");
     temporary_write(*state, "sys/fs/cgroup/pod/node/cpu.max", "20000 100000\n");
@@ -81,6 +94,7 @@ static void takes_the_mean_steal_time_of_all_cpus(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(counts_the_throttled_periods_of_a_parent_in_version_1),
+        TEST(finds_a_nested_group_in_a_container_that_sees_the_hosts_paths),
         TEST(takes_the_worst_of_nested_limits_in_version_2),
         TEST(ignores_the_past_of_a_new_limit_and_a_counter_that_falls),
         TEST(takes_the_mean_steal_time_of_all_cpus),
