@@ -212,12 +212,23 @@ static void a_hint_leads_only_once_to_a_server_that_cannot_help(void **state) {
     (void)state;
     const struct node *done;
     refuses_once_and_names(a, b->address);
+    refuses_once_and_names(b, a->address);
+    assert_int_equal(put(3, PATIENCE_MS, 0, &done), CLI_EXIT_OK);
+    assert_ptr_equal(done, c);
+    assert_int_equal(times_asked(a), 1);
+    assert_int_equal(times_asked(b), 1);
+}
+
+/* The jitter decides which of them is asked again. */
+static void every_server_is_asked_before_any_is_asked_again(void **state) {
+    (void)state;
+    const struct node *done;
+    refuses_once_and_names(a, b->address);
     answers(b, STATUS_UNAVAILABLE, true, 1);
     refuses_once_and_names(c, b->address);
     assert_int_equal(put(3, PATIENCE_MS, 0, &done), CLI_EXIT_OK);
-    assert_ptr_equal(done, a);
-    assert_int_equal(times_asked(b), 1);
-    assert_int_equal(times_asked(c), 1);
+    for (struct node *node = a; node <= c; node++)
+        assert_int_equal(times_asked(node), node == done ? 2 : 1);
 }
 
 static void a_write_whose_fate_is_open_is_not_repeated_without_a_name(void **state) {
@@ -325,6 +336,7 @@ int main(void) {
         CASE(a_refused_write_goes_to_the_leader_that_the_refusal_names),
         CASE(without_a_hint_the_next_server_is_asked),
         CASE(a_hint_leads_only_once_to_a_server_that_cannot_help),
+        CASE(every_server_is_asked_before_any_is_asked_again),
         CASE(a_write_whose_fate_is_open_is_not_repeated_without_a_name),
         CASE(a_named_write_is_repeated_elsewhere_under_the_same_name),
         CASE(rounds_go_on_until_somebody_can),
