@@ -276,6 +276,20 @@ def verdicts_stay_true_after_a_compacted_delete_and_a_restore(story):
 
 
 @test
+def a_mirror_notices_a_restore_between_its_read_and_its_watch(story):
+    fleet, folder = Fleet(story), story.directory / "host"
+    fleet.host("host", "-exec", HOLD)
+    fleet.save("snapshot")
+    fleet.hold.touch()
+    write(fleet, "put c/a lost")
+    wait_for_files(folder, {"a": "lost"})
+    fleet.replace("snapshot")
+    fleet.hold.unlink()
+    fleet.push(OK, "-hosts", 1, "-wait", "30s", "-timeout", "60s")  # before the next periodic read
+    expect(files_in(folder) == {"a": "0"})
+
+
+@test
 def mirrors_of_parents_and_subfolders_count_and_a_skipped_key_fails(story):
     fleet = Fleet(story)
     write(fleet, "put c-neighbor 1")

@@ -184,6 +184,10 @@ enum rpc_code cli_caller_code(const struct cli_caller *caller) {
     return caller->code;
 }
 
+uint64_t cli_caller_dialed_at_ms(const struct cli_caller *caller) {
+    return cli_pool_dialed_at_ms(caller->pool);
+}
+
 static uint64_t left_until(uint64_t deadline_ms) {
     uint64_t now = clock_ms();
     return now < deadline_ms ? deadline_ms - now : 1;

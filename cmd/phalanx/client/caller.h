@@ -74,6 +74,9 @@ enum cli_exit cli_caller_change(struct cli_caller *caller, const char *command,
 /* How the newest request of those above ended. */
 enum rpc_code cli_caller_code(const struct cli_caller *caller);
 
+/* When its current connection was dialed; 0: there is none. */
+uint64_t cli_caller_dialed_at_ms(const struct cli_caller *caller);
+
 /* The next request may end like this: then there is no line. */
 void cli_caller_expect(struct cli_caller *caller, enum rpc_code code);
 

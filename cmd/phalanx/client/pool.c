@@ -453,6 +453,10 @@ struct rpc_client *cli_pool_client(const struct cli_pool *pool) {
     return pool->current->client;
 }
 
+uint64_t cli_pool_dialed_at_ms(const struct cli_pool *pool) {
+    return pool->current != NULL ? pool->current->dialed_at_ms : 0;
+}
+
 const struct cli_route *cli_pool_route(const struct cli_pool *pool) {
     return &pool->reported;
 }

@@ -39,6 +39,9 @@ enum rpc_connection cli_pool_connect(struct cli_pool *pool, uint64_t until_ms, u
                                      struct rpc_outcome *ret_outcome);
 struct rpc_client *cli_pool_client(const struct cli_pool *pool);
 
+/* When the current connection was dialed; 0: there is none. */
+uint64_t cli_pool_dialed_at_ms(const struct cli_pool *pool);
+
 /* The route that cli_pool_connect() has last reported on. At first, its address is empty. */
 const struct cli_route *cli_pool_route(const struct cli_pool *pool);
 

@@ -158,6 +158,7 @@ enum cli_exit mirror_read_age(struct mirror_reader *r) {
 struct watch {
     struct mirror_reader reader; /* a copy that includes the staged changes */
     struct bytes report_key;     /* empty: it is not watched */
+    uint64_t dialed_at_ms;       /* of the connection that served the last read */
     cli_is_due *is_due;
     void *context;
     bool is_staging;
@@ -199,6 +200,11 @@ static void attempt_watch(void *context, struct rpc_client *client, uint64_t tim
     const struct rpc_watch_request request = {bytes_of_text(w->reader.tree->prefix), true,
                                               .from = w->reader.source.revision + 1,
                                               .needs_leader = true, .extra_key = w->report_key};
+    /* A new connection may lead to a restored cluster, so the keys are read again first. */
+    if (cli_caller_dialed_at_ms(w->reader.caller) != w->dialed_at_ms) {
+        *ret_outcome = (struct rpc_outcome){.code = RPC_OK};
+        return;
+    }
     w->attempt_count++;
     rpc_client_etcd_watch(client, &request, timeout_ms, take, w, ret_outcome);
     if (w->report_key.len > 0)
@@ -215,6 +221,7 @@ bool mirror_read_changes(struct mirror_reader *r, bool may_stage, cli_is_due *is
                          void *context) {
     struct watch w = {*r, .is_due = is_due, .context = context, .is_staging = may_stage};
     struct kv_response response;
+    w.dialed_at_ms = cli_caller_dialed_at_ms(r->caller);
     if (r->reporter != NULL)
         w.report_key = mirror_reporter_key_to_watch(r->reporter);
     r->is_continuous = cli_caller_read_keys(r->caller, "mirror", bytes_of_text(r->tree->prefix),
