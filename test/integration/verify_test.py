@@ -57,10 +57,12 @@ def commands_of(target):
 
 @test
 def the_rows_that_depend_on_grpc_test_the_shipped_build(_):
+    scaffolding = ("test/upgrade/run.sh -- true # builds the previous version", "printf '%s\\n' \\",
+                   "| xargs -t -L1 -P2 env")
     for target in ("upgrade", "mesh", "noisy", "harmless-faults", "etcd-e2e", "etcd-tests", "robustness"):
         commands = commands_of(target)
         tests = [line for line in commands[commands.index("scripts/dist/for_tests.sh") + 1:]
-                 if not re.search(r"setup\.sh|heap_test|run\.sh -- true|^printf|xargs", line)]
+                 if not re.search(r"setup\.sh|heap_test", line) and line.strip() not in scaffolding]
         expect(tests and all("dist/tested/bin/phalanx-server" in line for line in tests), target, tests)
 
 
