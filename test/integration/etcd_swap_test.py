@@ -192,8 +192,11 @@ def operations_are_counted_as_in_etcd(story):
                     'KV/DeleteRange key:"a" range_end:"z"', "Lease/LeaseGrant ID:7 TTL:600",
                     'KV/Put key:"x" lease:7', 'KV/Put key:"y" lease:7', "Lease/LeaseRevoke ID:7"):
         expect(ask(client, request).startswith("header"), request)
-    wait_until(lambda: counts()["delete"] == 4, 60, "the last delete")
-    expect(counts() == {"put": 5, "delete": 4, "range": 1, "txn": 2}, counts())
+    expected = {"put": 5, "delete": 4, "range": 1, "txn": 2}
+    # The count of reads is published later than the counts of writes.
+    wait_until(lambda: all(counts()[name] >= count for name, count in expected.items()), 60, expected)
+    found = counts()
+    expect(found == expected, found)
 
 
 @test
