@@ -1,6 +1,7 @@
 /* health: whether each server can serve linearizable reads and writes. */
 #include "health/health.h"
 #include "os/clock.h"
+#include "phalanx/client/messages.h"
 #include "phalanx/client/probe.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
@@ -157,7 +158,7 @@ static struct examination examine(struct cli_caller *caller, size_t index, bool 
     if (outcome.code != RPC_OK) {
         health.end = is_sealed(&probe, &outcome) ? CLI_EXIT_ERROR : cli_probe_exit(&outcome);
         snprintf(health.problem, sizeof health.problem, "%s: %s%s", rpc_code_name(outcome.code),
-                 outcome.detail, cli_caller_hint(&outcome));
+                 outcome.detail, cli_failure_hint(&outcome));
     } else if (probe.has_status && probe.status.cluster_id != *cluster_id) {
         health.end = CLI_EXIT_ERROR;
         snprintf(health.problem, sizeof health.problem,

@@ -1,6 +1,7 @@
 #include "phalanx/admin/snapshot_source.h"
 
 #include "os/clock.h"
+#include "phalanx/client/messages.h"
 #include "phalanx/client/probe.h"
 #include "phalanx/output/output.h"
 #include "resolver/resolver.h"
@@ -82,7 +83,7 @@ enum cli_exit cli_snapshot_choose(const struct cli_flags *flags, const struct cl
         return CLI_EXIT_OK;
     }
     cli_error("snapshot save: %s: %s: %s%s%s", search.asked, rpc_code_name(search.outcome.code),
-              search.outcome.detail, cli_caller_hint(&search.outcome),
+              search.outcome.detail, cli_failure_hint(&search.outcome),
               has_responded ? "; no server is confirmed current, so nothing was saved: if the "
                               "majority is lost, use `phalanx recover`"
                             : "");

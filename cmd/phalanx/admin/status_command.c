@@ -1,5 +1,6 @@
 /* status: what each server says of itself. */
 #include "phalanx/client/caller.h"
+#include "phalanx/client/messages.h"
 #include "phalanx/client/retry.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/findings_text.h"
@@ -213,7 +214,7 @@ static enum cli_exit ask_one(const struct cli_invocation *invocation, struct cli
     enum cli_exit end = cli_retry_exit(&retry);
     if (end != CLI_EXIT_OK)
         cli_error("status: %s: %s: %s%s", address, rpc_code_name(outcome.code), outcome.detail,
-                  cli_caller_hint(&outcome));
+                  cli_failure_hint(&outcome));
     else if (invocation->flags->is_json)
         print_json(address, &answer);
     else

@@ -6,6 +6,7 @@
 #include "os/clock.h"
 #include "phalanx/client/denial.h"
 #include "phalanx/client/login.h"
+#include "phalanx/client/messages.h"
 #include "phalanx/client/retry.h"
 #include "phalanx/client/tls.h"
 #include "phalanx/output/output.h"
@@ -351,111 +352,23 @@ static void pursue(struct pursuit *p, bool may_repeat, cli_attempt *attempt, voi
     record_timeout(p);
 }
 
-/* ---- Lines --------------------------------------------------------------------------------- */
-
-/* What to do about a failure, by what was asked. */
-struct advice {
-    const char *unavailable;
-    const char *precondition;
-    const char *unknown;
-};
-
-static const struct advice read_advice = {"; try again, or use other servers with -addr", "", ""};
-static const struct advice write_advice = {
-    "; nothing was applied: try again, or use other servers with -addr",
-    "; nothing was applied: get the key for its revision",
-    "; it may have been applied",
-};
-static const struct advice order_advice = {
-    "; nothing was changed: try again, or use other servers with -addr",
-    "; nothing was changed",
-    "; it may have been applied: check with `phalanx members`",
-};
-
-static const struct advice users_advice = {
-    "; nothing was changed: try again, or use other servers with -addr",
-    "",
-    "; it may have been applied: check before you retry",
-};
-
-static const char *advice_on(const struct advice *advice, enum cli_exit end) {
-    switch (end) {
-    case CLI_EXIT_UNAVAILABLE: return advice->unavailable;
-    case CLI_EXIT_PRECONDITION: return advice->precondition;
-    case CLI_EXIT_UNKNOWN: return advice->unknown;
-    case CLI_EXIT_OK:
-    case CLI_EXIT_ERROR:
-    case CLI_EXIT_USAGE:
-    case CLI_EXIT_NOT_FOUND: return "";
-    }
-    return "";
-}
-
-/* By words of the libraries, which know nothing of our flags, and of etcd. */
-const char *cli_caller_hint(const struct rpc_outcome *outcome) {
-    static const char login_hint[] = " (log in with -user or `phalanx login`)";
-    static const struct {
-        enum rpc_code code;
-        const char *words;
-        const char *hint;
-    } hints[] = {
-        {RPC_UNAVAILABLE, "cannot connect: Socket closed",
-         " (if it speaks TLS: PHALANX_CLUSTER_KEY or -tls-ca is missing, or -tls-cert and "
-         "-tls-key)"},
-        {RPC_UNAVAILABLE, "is not valid for the host name",
-         " (-tls-name is missing: a name in the server's certificate)"},
-        {RPC_UNAVAILABLE, "wrong version number",
-         " (it speaks no TLS: leave out -tls-cert, -tls-key and -tls-ca, https:// and the cluster "
-         "key)"},
-        {RPC_UNAVAILABLE, "http1.x server",
-         " (this is the server's HTTP port: connect to GRPC_ADDR)"},
-        {RPC_INVALID_ARGUMENT, "etcdserver: user name is empty", login_hint},
-        {RPC_UNAUTHENTICATED, "log in first", login_hint},
-        {RPC_RESOURCE_EXHAUSTED, "database space exceeded",
-         " (the storage quota or the volume is full: `phalanx doctor` says which, and `phalanx du` "
-         "what fills it)"},
-    };
-    if (outcome->code == RPC_UNAVAILABLE && cli_tls_has_certificate() &&
-        strstr(outcome->detail, "cannot connect: Socket closed"))
-        return " (the server may have refused the client certificate as revoked, expired or from "
-               "another CA: see its log and `phalanx revocations`)";
-    for (size_t i = 0; i < sizeof hints / sizeof hints[0]; i++)
-        if (outcome->code == hints[i].code && strstr(outcome->detail, hints[i].words) != NULL)
-            return hints[i].hint;
-    return "";
-}
-
-static void describe(struct failure *text, const char *address, const struct rpc_outcome *failure) {
-    const char *hint = cli_caller_hint(failure);
-    failure_print(text, "%s%s%s: %s: %s%s", text->text, *text->text ? "; " : "", address,
-                  rpc_code_name(failure->code), failure->detail,
-                  strstr(text->text, hint) ? "" : hint);
-}
-
-/* After an outage, every server's error matters, above all of those that could be reached. */
 static struct failure describe_failures(const struct pursuit *p, enum cli_exit end) {
-    const struct rpc_outcome *failures = p->caller->failures;
-    struct failure text = {0};
-    bool is_outage = end == CLI_EXIT_UNAVAILABLE || end == CLI_EXIT_UNKNOWN;
-    for (int unreachable = 0; unreachable <= 1; unreachable++)
-        for (size_t i = 0; i <= CLI_ADDRESSES_MAX; i++)
-            if (failures[i].code != RPC_OK && (is_outage || i == p->asked) &&
-                (strstr(failures[i].detail, "cannot connect") != NULL) == unreachable)
-                describe(&text, p->caller->addresses[i], &failures[i]);
+    struct cli_caller *caller = p->caller;
+    struct failure text = cli_describe_failures(caller->addresses, caller->failures, p->asked, end);
     if (p->outcome.code == RPC_PERMISSION_DENIED)
-        cli_denial_explain(p->caller->login.user, p->request, p->txn, &text);
+        cli_denial_explain(caller->login.user, p->request, p->txn, &text);
     return text;
 }
 
 /* `more` follows on the same line. */
 static enum cli_exit conclude(const struct pursuit *p, const char *command,
-                              const struct advice *advice, const char *more) {
+                              const struct cli_advice *advice, const char *more) {
     enum cli_exit end = cli_retry_exit(&p->retry);
     bool is_expected = p->outcome.code == p->caller->expected || p->caller->was_too_large;
     p->caller->expects_too_large = false;
     p->caller->expected = RPC_OK;
     if (end != CLI_EXIT_OK && !is_expected)
-        cli_error("%s: %s%s%s", command, describe_failures(p, end).text, advice_on(advice, end),
+        cli_error("%s: %s%s%s", command, describe_failures(p, end).text, cli_advice_on(advice, end),
                   more);
     return end;
 }
@@ -495,7 +408,7 @@ enum cli_exit cli_caller_kv(struct cli_caller *caller, const char *command,
         snprintf(more, sizeof more,
                  ": repeat it within the hour with -request-id %" PRIu64 ":%" PRIu64,
                  request->client_id, request->sequence);
-    return conclude(&p, command, p.retry.is_write ? &write_advice : &read_advice, more);
+    return conclude(&p, command, p.retry.is_write ? &cli_write_advice : &cli_read_advice, more);
 }
 
 struct etcd_attempt {
@@ -540,7 +453,7 @@ enum cli_exit cli_caller_etcd(struct cli_caller *caller, const char *command,
      * because the history is compacted or the token has expired. */
     if (p.outcome.code == RPC_OK && ret_response->cluster_id != 0)
         cli_pool_allow_return(caller->pool, ret_response->cluster_id, caller->login.token);
-    return conclude(&p, command, is_write ? &write_advice : &read_advice, "");
+    return conclude(&p, command, is_write ? &cli_write_advice : &cli_read_advice, "");
 }
 
 struct auth_attempt {
@@ -559,14 +472,14 @@ enum cli_exit cli_caller_auth(struct cli_caller *caller, const char *command,
     struct pursuit p = {.caller = caller, .retry.is_write = kv_request_is_write(request)};
     struct auth_attempt attempt = {request, ret_response};
     pursue(&p, true, attempt_auth, &attempt);
-    return conclude(&p, command, &users_advice, "");
+    return conclude(&p, command, &cli_users_advice, "");
 }
 
 enum cli_exit cli_caller_read(struct cli_caller *caller, const char *command, bool may_repeat,
                               cli_attempt *attempt, void *context) {
     struct pursuit p = {.caller = caller};
     pursue(&p, may_repeat, attempt, context);
-    return conclude(&p, command, &read_advice, "");
+    return conclude(&p, command, &cli_read_advice, "");
 }
 
 enum cli_exit cli_caller_read_keys(struct cli_caller *caller, const char *command, struct bytes key,
@@ -577,7 +490,7 @@ enum cli_exit cli_caller_read_keys(struct cli_caller *caller, const char *comman
     if (is_prefix && key.len <= sizeof end)
         request.range.span = kv_prefix_span(key, end);
     pursue(&p, true, attempt, context);
-    return conclude(&p, command, &read_advice, "");
+    return conclude(&p, command, &cli_read_advice, "");
 }
 
 static void attempt_status(void *status, struct rpc_client *client, uint64_t timeout_ms,
@@ -605,5 +518,5 @@ enum cli_exit cli_caller_change(struct cli_caller *caller, const char *command,
                                 cli_attempt *attempt, void *context) {
     struct pursuit p = {.caller = caller, .retry = {.is_write = true}};
     pursue(&p, true, attempt, context);
-    return conclude(&p, command, &order_advice, "");
+    return conclude(&p, command, &cli_order_advice, "");
 }

@@ -85,10 +85,6 @@ void cli_caller_expect(struct cli_caller *caller, enum rpc_code code);
 void cli_caller_expect_too_large(struct cli_caller *caller);
 bool cli_caller_was_too_large(const struct cli_caller *caller);
 
-/* What to do about a connection that failed; empty: nothing special. To be put behind the
- * reason. */
-const char *cli_caller_hint(const struct rpc_outcome *outcome);
-
 /* Like cli_caller_ask(), but that server relays the calls to another member. A server before 2.4
  * responds itself. */
 void cli_caller_ask_member(struct cli_caller *caller, size_t index, uint64_t member,

@@ -1,6 +1,7 @@
 /* What is wrong with a member's connections and state, and its alerts. */
 #include "findings/findings.h"
 #include "health/health.h"
+#include "phalanx/client/messages.h"
 #include "phalanx/doctor/doctor.h"
 #include "phalanx/host.h"
 
@@ -54,7 +55,7 @@ static bool is_running(const struct doctor *d, const struct doctor_member *m) {
 static const char *hint_of(const struct doctor_member *m) {
     if (cli_host_is_local(m->address) && strstr(m->failure.detail, "wrong version number"))
         return " (the service runs without the cluster key)";
-    return cli_caller_hint(&m->failure);
+    return cli_failure_hint(&m->failure);
 }
 
 static void check_response(struct doctor *d, const struct doctor_member *m) {
