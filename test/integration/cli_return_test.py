@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A running command returns to its first address only if it can go on there."""
+"""A running command returns to its first address only if it can go on there, and fails over to it last."""
 import time
 
 from support import expect, main, test
@@ -62,6 +62,27 @@ def commands_ignore_another_cluster_at_their_first_address(story):
     sh.ok("put", "c/a", "after")
     wait_for_files(story.directory / "out", {"a": "after"})
     watch.wait_for("after")
+
+
+@test
+def a_failover_continues_with_the_next_address(story):
+    cluster = story.cluster(5, **STEADY).start()
+    leader = cluster.leader()
+    (first, second, *_), sh = cluster.others(leader), Shell(leader.address)
+    sh.ok("put", "c/a", "before", "-timeout", "60s")
+    first.terminate()
+    addresses = f"{first.address},{second.address},{leader.address}"
+    _, service, watch = start_commands(story, addresses)
+    holder = Background(story, addresses, "lock", "job", "-ttl", "15s", *JOB).wait_for("running")
+    other = Shell(story.server(GRPC_ADDR=first.address).start().address)
+    wait_until(lambda: first.address in servers_of(holder), 60, "a connection whose cluster is not checked yet")
+    second.kill()
+    wait_until(lambda: holder.poll() is not None or leader.address in servers_of(holder), 60, "the failover")
+    expect(holder.poll() is None, holder.output())
+    sh.ok("put", "c/a", "after")
+    wait_for_files(story.directory / "out", {"a": "after"})
+    watch.wait_for("after")
+    expect(sh.ok("get", "web") == b"a" and other.ok("scan", "") == b"", service.output())
 
 
 if __name__ == "__main__":

@@ -203,12 +203,10 @@ static bool serves_same_cluster(const struct cli_pool *pool, struct rpc_client *
 
 /* Outside an outage, only a connection to the first address is open beside the current one. */
 static struct connection *find_or_dial_first(struct cli_pool *pool) {
-    struct cli_route route;
     for (struct connection *c = pool->connections; c < end_of(pool); c++)
         if (c->state != CLOSED && c != pool->current)
             return c;
-    cli_routes_reset(&pool->routes);
-    CHECK(cli_routes_next(&pool->routes, clock_ms(), true, &route));
+    const struct cli_route route = cli_routes_back_to_first(&pool->routes);
     return dial(pool, &route);
 }
 
@@ -341,9 +339,14 @@ static enum rpc_connection take_step(struct cli_pool *pool, struct rpc_outcome *
     return RPC_CONNECTING;
 }
 
+/* An outage cancels a return to the first address, whose cluster has not been checked yet. */
 static void note_outage(struct cli_pool *pool) {
-    if (pool->outage_at_ms == 0)
-        pool->outage_at_ms = clock_ms();
+    if (pool->outage_at_ms != 0)
+        return;
+    pool->outage_at_ms = clock_ms();
+    for (struct connection *c = pool->connections; c < end_of(pool); c++)
+        if (c != pool->current)
+            disconnect(pool, c);
 }
 
 enum rpc_connection cli_pool_connect(struct cli_pool *pool, uint64_t until_ms, uint64_t timeout_ms,
@@ -386,6 +389,9 @@ void cli_pool_succeed(struct cli_pool *pool) {
     if (pool->outage_at_ms != 0)
         pool->return_at_ms = clock_ms() + cli_jitter_ms(RETURN_MS);
     pool->outage_at_ms = 0;
+    /* The earlier addresses have failed once, so the next failover tries them last. */
+    if (pool->current->route.index != CLI_ADDRESS_OF_LEADER)
+        pool->routes.start = pool->current->route.index;
     cli_routes_reset(&pool->routes);
 }
 

@@ -47,6 +47,20 @@ struct search {
     uint64_t dialed_at_ms; /* of `best`; 0: it is untried; UINT64_MAX: there is none */
 };
 
+static struct cli_route route_at(const struct cli_routes *routes, size_t index) {
+    struct cli_route route = {.index = index};
+    memcpy(route.address, routes->addresses[index], sizeof route.address);
+    return route;
+}
+
+/* Whether the search reaches the address of `a` after that of `b`. */
+static bool is_after(const struct cli_routes *routes, const struct cli_route *a,
+                     const struct cli_route *b) {
+    bool a_wraps = a->index < routes->start;
+    bool b_wraps = b->index < routes->start;
+    return a_wraps == b_wraps ? a->index > b->index : a_wraps;
+}
+
 /* The names of one node take turns, because its certificate may lack some of them. */
 static void consider(struct search *s, const struct cli_route *route) {
     const struct cli_dial *last = find(s->routes, route);
@@ -54,7 +68,8 @@ static void consider(struct search *s, const struct cli_route *route) {
         return;
     uint64_t dialed_at_ms = last != NULL ? last->dialed_at_ms : 0;
     bool is_next_name = last != NULL && dialed_at_ms == s->dialed_at_ms &&
-                        s->best.index <= last->route.index && route->index > last->route.index;
+                        !is_after(s->routes, &s->best, &last->route) &&
+                        is_after(s->routes, route, &last->route);
     if (dialed_at_ms < s->dialed_at_ms || is_next_name) {
         s->best = *route;
         s->dialed_at_ms = dialed_at_ms;
@@ -80,9 +95,8 @@ bool cli_routes_next(const struct cli_routes *routes, uint64_t now_ms, bool is_r
     if (routes->preferred.address[0] != '\0')
         consider_each_ip(&s, routes->preferred, is_random);
     for (size_t i = 0; i < routes->count && !routes->is_pinned && s.dialed_at_ms != 0; i++) {
-        struct cli_route route = {.index = i};
-        memcpy(route.address, routes->addresses[i], sizeof route.address);
-        consider_each_ip(&s, route, is_random || i > 0);
+        size_t index = (routes->start + i) % routes->count;
+        consider_each_ip(&s, route_at(routes, index), is_random || index > 0);
     }
     if (s.dialed_at_ms == UINT64_MAX)
         return false;
@@ -93,6 +107,13 @@ bool cli_routes_next(const struct cli_routes *routes, uint64_t now_ms, bool is_r
 bool cli_routes_has_untried(const struct cli_routes *routes) {
     struct cli_route route;
     return cli_routes_next(routes, 0, false, &route);
+}
+
+struct cli_route cli_routes_back_to_first(struct cli_routes *routes) {
+    struct search s = {routes, .dialed_at_ms = UINT64_MAX};
+    cli_routes_reset(routes);
+    consider_each_ip(&s, route_at(routes, 0), true);
+    return s.best;
 }
 
 bool cli_routes_is_first(const struct cli_routes *routes, const struct cli_route *route) {

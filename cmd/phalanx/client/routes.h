@@ -29,10 +29,11 @@ struct cli_dial {
     uint64_t again_at_ms;
 };
 
-/* The owner sets the first four fields, and zeroes the last. */
+/* The owner sets the first five fields, and zeroes the last. */
 struct cli_routes {
     char (*addresses)[ADDRESS_BYTES_MAX]; /* borrowed */
     size_t count;
+    size_t start;               /* the addresses are tried from this index on, wrapping around */
     struct cli_route preferred; /* is dialed before other untried ones; no address: none */
     bool is_pinned;             /* to `preferred` */
     struct cli_dial dials[CLI_DIALS_MAX];
@@ -54,6 +55,9 @@ void cli_routes_note(struct cli_routes *routes, const struct cli_dial *dial);
 
 /* Makes all routes untried again. */
 void cli_routes_reset(struct cli_routes *routes);
+
+/* Makes all routes untried again, and returns a random route of the first address. */
+struct cli_route cli_routes_back_to_first(struct cli_routes *routes);
 
 /* Whether the first address, which the user prefers, leads to this route. */
 bool cli_routes_is_first(const struct cli_routes *routes, const struct cli_route *route);
