@@ -17,6 +17,7 @@ from support.tls import Authority
 
 import grpc
 
+SHORT_LIFETIME_S = 12
 WATCH = 'Watch/Watch create_request:{key:"k"}'
 
 
@@ -116,18 +117,37 @@ def a_stream_with_a_certificate_gets_a_retryable_error_when_authentication_is_en
     client.close()
 
 
-@test
-def an_idle_mirror_keeps_its_token_alive(story):
-    lifetime_s = 12
-    sh = Shell(story.server(BCRYPT_COST=4, AUTH_TOKEN_S=lifetime_s).start().address)
+def start_with_short_token(story):
+    sh = Shell(story.server(BCRYPT_COST=4, AUTH_TOKEN_S=SHORT_LIFETIME_S).start().address)
     for step in ("put c/a before -timeout 60s", "user add root:a", "user grant root root", "auth enable"):
         sh.ok(*step.split())
-    token = sh.ok("login", "root", stdin=b"a\n").decode().strip()
+    return sh, sh.ok("login", "root", stdin=b"a\n").decode().strip()
+
+
+@test
+def an_idle_mirror_keeps_its_token_alive(story):
+    sh, token = start_with_short_token(story)
     Background(story, sh.address, "mirror", "c/", "out", PHALANX_TOKEN=token)
     wait_for_files(story.directory / "out", {"a": "before"})
-    time.sleep(2 * lifetime_s + 2)
+    time.sleep(2 * SHORT_LIFETIME_S + 2)
     sh.ok("put", "c/a", "after", "-user", "root:a")
     wait_for_files(story.directory / "out", {"a": "after"})
+
+
+@test
+def a_registration_keeps_its_token_alive_between_rare_renewals(story):
+    sh, token = start_with_short_token(story)
+    service = Background(story, sh.address, "register", "web", "a", "-ttl", "10m", "--", "sleep", "1000",
+                         PHALANX_TOKEN=token)
+
+    def is_registered():
+        expect("UNAUTHENTICATED" not in service.output(), service.output())
+        return sh.ok("scan", "web", "-user", "root:a") != b""
+
+    wait_until(is_registered, 60, "the registration")
+    time.sleep(2 * SHORT_LIFETIME_S + 2)
+    sh.ok("delete", "web", "-user", "root:a")
+    wait_until(is_registered, 60, "that the key is put again")
 
 
 if __name__ == "__main__":

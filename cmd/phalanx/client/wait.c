@@ -1,6 +1,13 @@
 #include "phalanx/client/wait.h"
 
 #include "os/clock.h"
+#include "phalanx/client/backoff.h"
+
+/* A partitioned member ends a watch that needs a leader, but a proxy may stall it silently. */
+#define REREAD_MS 90000
+
+/* A token expires unless requests use it, and without a password no login can replace it. */
+#define TOKEN_REREAD_MS 5000
 
 struct wait {
     struct rpc_watch_request request;
@@ -42,4 +49,9 @@ static bool is_past(void *until_ms) {
 enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
                                   struct rpc_watch_request request, uint64_t until_ms) {
     return cli_wait_for_change_until(caller, command, request, is_past, &until_ms);
+}
+
+uint64_t cli_reread_at_ms(const struct cli_flags *flags) {
+    bool has_only_token = flags->token[0] != '\0' && flags->user[0] == '\0';
+    return clock_ms() + cli_jitter_ms(has_only_token ? TOKEN_REREAD_MS : REREAD_MS);
 }

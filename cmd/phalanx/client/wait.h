@@ -15,8 +15,7 @@ enum cli_exit cli_wait_for_change_until(struct cli_caller *caller, const char *c
                                         struct rpc_watch_request request, cli_is_due *is_due,
                                         void *context);
 
-/* A partitioned member ends a watch that needs a leader, but a proxy may stall it silently. A
- * command that waits for long therefore reads its keys again after half to all of this time. */
-#define CLI_REREAD_MS 90000
+/* When a command that begins to wait now should read its keys again, even without an event. */
+uint64_t cli_reread_at_ms(const struct cli_flags *flags);
 
 #endif

@@ -1,7 +1,6 @@
 /* register: keeps a key while a command runs and its check passes. The key is only ever removed by
  * revoking its lease, which spares a key that a successor has written since. */
 #include "os/clock.h"
-#include "phalanx/client/backoff.h"
 #include "phalanx/client/wait.h"
 #include "phalanx/keys/keeper.h"
 #include "phalanx/output/output.h"
@@ -114,7 +113,7 @@ static enum cli_exit maintain(struct registration *r) {
         return end;
     const struct rpc_watch_request changes = {r->put.key, .from = response.revision + 1,
                                               .needs_leader = true};
-    r->reread_at_ms = clock_ms() + cli_jitter_ms(CLI_REREAD_MS);
+    r->reread_at_ms = cli_reread_at_ms(r->invocation->flags);
     return cli_wait_for_change_until(r->caller, "register", changes, is_wait_over, r);
 }
 

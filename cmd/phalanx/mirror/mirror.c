@@ -3,7 +3,7 @@
  * failover, a compaction or a restore needs no special case. */
 #include "base/prefix.h"
 #include "os/clock.h"
-#include "phalanx/client/backoff.h"
+#include "phalanx/client/wait.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/shell.h"
 #include "phalanx/mirror/files.h"
@@ -232,18 +232,12 @@ static bool should_repeat(const struct mirror *m) {
            (m->flags->exec && m->has_updated && !m->tree.is_loaded);
 }
 
-/* A token expires unless requests use it, and without a password no login can replace it. */
-static bool must_keep_token_alive(const struct cli_flags *flags) {
-    return flags->token[0] != '\0' && flags->user[0] == '\0';
-}
-
 /* Waits for changes. Returns whether they are staged as a partial update. */
 static bool wait_for_changes(struct mirror *m, bool is_current) {
     uint64_t recheck_ms = RECHECK_MS + m->reader.size;
     bool may_stage = is_current && m->reader.size > SMALL_SIZE_MAX &&
                      clock_ms() < m->full_at_ms + RECHECKS_MAX * recheck_ms;
-    bool must_poll = should_repeat(m) || must_keep_token_alive(m->flags);
-    m->reread_at_ms = must_poll ? 0 : clock_ms() + cli_jitter_ms(CLI_REREAD_MS);
+    m->reread_at_ms = should_repeat(m) ? 0 : cli_reread_at_ms(m->flags);
     mirror_tree_begin(&m->tree, true);
     (void)poll(NULL, 0, may_stage ? PAUSE_MS : 0);
     m->recheck_at_ms = clock_ms() + recheck_ms;
