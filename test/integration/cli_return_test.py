@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A running command returns to its first address only if it can go on there, and fails over to it last."""
+"""A running command stays in its cluster when it fails over, and when it returns to its first address."""
 import time
 
 from support import expect, main, test
@@ -83,6 +83,45 @@ def a_failover_continues_with_the_next_address(story):
     wait_for_files(story.directory / "out", {"a": "after"})
     watch.wait_for("after")
     expect(sh.ok("get", "web") == b"a" and other.ok("scan", "") == b"", service.output())
+
+
+@test
+def a_failover_passes_over_another_cluster(story):
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.leader()
+    first, sh, other = cluster.others(leader)[0], Shell(leader.address), story.server().start()
+    sh.ok("put", "c/a", "before", "-timeout", "60s")
+    other.pause()  # a new command takes whichever server connects first
+    mirror = Background(story, f"{first.address},{other.address},{leader.address}", "mirror", "c/", "out")
+    wait_for_files(story.directory / "out", {"a": "before"})
+    other.resume()
+    first.kill()
+    sh.ok("put", "c/a", "after")
+    wait_for_files(story.directory / "out", {"a": "after"})
+    expect("is not the one" not in mirror.output(), mirror.output())
+
+
+def register_across_a_replacement(story, other_address):
+    old = story.server().start()
+    sh = Shell(old.address)
+    Background(story, f"{old.address},{other_address}", "register", "web", "a", *JOB)
+    wait_until(lambda: sh.ok("scan", "web"), 60, "the registration")
+    old.kill()
+    story.server(GRPC_ADDR=old.address).start()
+    wait_until(lambda: sh.ok("scan", "web"), 60, "the registration in the new cluster")
+
+
+@test
+def a_failover_accepts_another_cluster_if_the_other_server_is_down(story):
+    register_across_a_replacement(story, f"unix://{story.directory}/absent")
+
+
+@test
+def a_failover_accepts_another_cluster_if_the_other_server_hangs(story):
+    hanging = story.server().start()
+    hanging.pause()
+    register_across_a_replacement(story, hanging.address)
+    hanging.resume()
 
 
 if __name__ == "__main__":

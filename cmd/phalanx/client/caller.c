@@ -452,7 +452,7 @@ enum cli_exit cli_caller_etcd(struct cli_caller *caller, const char *command,
     /* `phalanx watch` sends no such request, so it keeps a stream that works. A new one could fail,
      * because the history is compacted or the token has expired. */
     if (p.outcome.code == RPC_OK && ret_response->cluster_id != 0)
-        cli_pool_allow_return(caller->pool, ret_response->cluster_id, caller->login.token);
+        cli_pool_set_cluster(caller->pool, ret_response->cluster_id, caller->login.token);
     return conclude(&p, command, is_write ? &cli_write_advice : &cli_read_advice, "");
 }
 

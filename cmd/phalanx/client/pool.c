@@ -29,6 +29,9 @@
 #define RETURN_MS 20000
 #define RETURN_CHECK_MS 1000
 
+/* An outage this long is no ordinary election, so the cluster may have been replaced. */
+#define SAME_CLUSTER_MS 10000
+
 enum state { CLOSED, RESOLVING, CONNECTING, CONNECTED, FAILED };
 
 struct connection {
@@ -51,7 +54,7 @@ struct cli_pool {
     uint64_t timeout_ms;
     uint64_t outage_at_ms; /* 0: the last request has succeeded */
     uint64_t return_at_ms;
-    uint64_t cluster_id; /* 0: the pool does not return */
+    uint64_t cluster_id; /* 0: the pool does not return, and fails over to any cluster */
     const char *token;
     unsigned seen_outages;
 };
@@ -182,23 +185,48 @@ static bool advance(struct cli_pool *pool, struct connection *c, uint64_t wait_m
     return connection != RPC_DISCONNECTED;
 }
 
-/* ---- Returning to the first address ---------------------------------------------------------- */
+/* ---- Staying in the cluster ------------------------------------------------------------------ */
 
-void cli_pool_allow_return(struct cli_pool *pool, uint64_t cluster_id, const char *token) {
+void cli_pool_set_cluster(struct cli_pool *pool, uint64_t cluster_id, const char *token) {
     pool->cluster_id = keeps_running(pool) ? cluster_id : 0;
     pool->token = token;
 }
 
-/* A reinstalled host that has started alone is healthy too, but lacks the keys and leases. */
-static bool serves_same_cluster(const struct cli_pool *pool, struct rpc_client *client) {
+/* 0: the server does not say. */
+static uint64_t ask_cluster_id(const struct cli_pool *pool, struct rpc_client *client,
+                               uint64_t timeout_ms) {
     struct node_status status;
     struct rpc_outcome outcome;
     char version[VERSION_BYTES_MAX];
-    if (!rpc_client_is_serving(client, RETURN_CHECK_MS))
-        return false;
     rpc_client_set_token(client, pool->token);
-    rpc_client_status(client, RETURN_CHECK_MS, &status, version, sizeof version, &outcome);
-    return outcome.code == RPC_OK && status.cluster_id == pool->cluster_id;
+    rpc_client_status(client, timeout_ms, &status, version, sizeof version, &outcome);
+    return outcome.code == RPC_OK ? status.cluster_id : 0;
+}
+
+/* Whether a failover may use this new connection; if not, it is closed. A reinstalled host that has
+ * started alone is healthy, but lacks the keys and leases. A restored cluster has a new ID too, so
+ * another cluster remains the last resort. */
+static bool check_cluster(struct cli_pool *pool, struct connection *c, uint64_t timeout_ms,
+                          struct rpc_outcome *ret_outcome) {
+    if (pool->cluster_id == 0 || outage_ms(pool) >= SAME_CLUSTER_MS)
+        return true;
+    if (take_census(pool).open_count == 1 && !cli_routes_has_untried(&pool->routes))
+        return true;
+    uint64_t cluster_id = ask_cluster_id(pool, c->client, timeout_ms);
+    if (cluster_id == 0 || cluster_id == pool->cluster_id)
+        return true;
+    *ret_outcome = (struct rpc_outcome){.code = RPC_UNAVAILABLE,
+                                        .is_not_applied = true,
+                                        .detail = "the server belongs to another cluster"};
+    disconnect(pool, c);
+    return false;
+}
+
+/* ---- Returning to the first address ---------------------------------------------------------- */
+
+static bool serves_same_cluster(const struct cli_pool *pool, struct rpc_client *client) {
+    return rpc_client_is_serving(client, RETURN_CHECK_MS) &&
+           ask_cluster_id(pool, client, RETURN_CHECK_MS) == pool->cluster_id;
 }
 
 /* Outside an outage, only a connection to the first address is open beside the current one. */
@@ -311,7 +339,8 @@ static enum rpc_connection advance_all(struct cli_pool *pool, uint64_t wait_ms,
         const struct cli_route route = c->route;
         if (c->state == FAILED && !rpc_client_is_still_connected(c->client))
             disconnect(pool, c);
-        if (!advance(pool, c, c == newest ? wait_ms : 0, ret_outcome)) {
+        if (!advance(pool, c, c == newest ? wait_ms : 0, ret_outcome) ||
+            (c->state == CONNECTED && !check_cluster(pool, c, stagger_ms(pool), ret_outcome))) {
             pool->reported = route;
             return RPC_DISCONNECTED;
         }
@@ -339,14 +368,9 @@ static enum rpc_connection take_step(struct cli_pool *pool, struct rpc_outcome *
     return RPC_CONNECTING;
 }
 
-/* An outage cancels a return to the first address, whose cluster has not been checked yet. */
 static void note_outage(struct cli_pool *pool) {
-    if (pool->outage_at_ms != 0)
-        return;
-    pool->outage_at_ms = clock_ms();
-    for (struct connection *c = pool->connections; c < end_of(pool); c++)
-        if (c != pool->current)
-            disconnect(pool, c);
+    if (pool->outage_at_ms == 0)
+        pool->outage_at_ms = clock_ms();
 }
 
 enum rpc_connection cli_pool_connect(struct cli_pool *pool, uint64_t until_ms, uint64_t timeout_ms,

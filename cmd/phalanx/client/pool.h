@@ -21,9 +21,9 @@ void cli_pool_free(struct cli_pool *pool);
 /* Before the first request. */
 void cli_pool_set_use(struct cli_pool *pool, enum rpc_client_use use);
 
-/* From now on, a pool for watches or renewals returns to its first address once that serves this
- * cluster again. Borrows the login's token. */
-void cli_pool_allow_return(struct cli_pool *pool, uint64_t cluster_id, const char *token);
+/* From now on, a pool for watches or renewals prefers this cluster in a failover, and returns to
+ * its first address once that serves this cluster again. Borrows the login's token. */
+void cli_pool_set_cluster(struct cli_pool *pool, uint64_t cluster_id, const char *token);
 
 /* Dials this route next, unless it has been tried; or from now on only this route. */
 void cli_pool_prefer(struct cli_pool *pool, const struct cli_route *route);
