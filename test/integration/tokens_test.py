@@ -134,10 +134,9 @@ def an_idle_mirror_keeps_its_token_alive(story):
     wait_for_files(story.directory / "out", {"a": "after"})
 
 
-@test
-def a_registration_keeps_its_token_alive_between_rare_renewals(story):
+def register_with_short_token(story, *flags):
     sh, token = start_with_short_token(story)
-    service = Background(story, sh.address, "register", "web", "a", "-ttl", "10m", "--", "sleep", "1000",
+    service = Background(story, sh.address, "register", "web", "a", "-ttl", "10m", *flags, "--", "sleep", "1000",
                          PHALANX_TOKEN=token)
 
     def is_registered():
@@ -148,6 +147,16 @@ def a_registration_keeps_its_token_alive_between_rare_renewals(story):
     time.sleep(2 * SHORT_LIFETIME_S + 2)
     sh.ok("delete", "web", "-user", "root:a")
     wait_until(is_registered, 60, "that the key is put again")
+
+
+@test
+def a_registration_keeps_its_token_alive_between_rare_renewals(story):
+    register_with_short_token(story)
+
+
+@test
+def a_registration_keeps_its_token_alive_between_slow_checks(story):
+    register_with_short_token(story, "-check", "sleep 7")
 
 
 if __name__ == "__main__":

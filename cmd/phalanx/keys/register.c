@@ -48,7 +48,9 @@ static bool passes_check(const struct registration *r) {
     return result.status == 0 && !result.is_overdue;
 }
 
-static void run_check(struct registration *r) {
+static void run_check_if_due(struct registration *r) {
+    if (clock_ms() < r->check_at_ms)
+        return;
     r->is_healthy = passes_check(r);
     r->check_at_ms = clock_ms() + INTERVAL_MS;
 }
@@ -56,8 +58,7 @@ static void run_check(struct registration *r) {
 /* Checks run while the watch stays open. */
 static bool is_wait_over(void *context) {
     struct registration *r = context;
-    if (clock_ms() >= r->check_at_ms)
-        run_check(r);
+    run_check_if_due(r);
     return !r->is_healthy || clock_ms() >= r->reread_at_ms;
 }
 
@@ -130,7 +131,7 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
     r->job.environment = cli_environment_new((char *const[]){NULL}, 0);
     cli_keeper_start(r->keeper, caller, r->job);
     for (;;) { /* the keeper ends the process */
-        run_check(r);
+        run_check_if_due(r);
         bool has_failed =
             r->is_healthy && (r->started == 0 ? begin(r) : maintain(r)) != CLI_EXIT_OK;
         if (!r->is_healthy) {
