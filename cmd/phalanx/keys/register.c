@@ -115,7 +115,10 @@ static enum cli_exit maintain(struct registration *r) {
     const struct rpc_watch_request changes = {r->put.key, .from = response.revision + 1,
                                               .needs_leader = true};
     r->reread_at_ms = cli_reread_at_ms(r->invocation->flags);
-    return cli_wait_for_change_until(r->caller, "register", changes, is_wait_over, r);
+    end = cli_wait_for_change_until(r->caller, "register", changes, is_wait_over, r);
+    if (clock_ms() < r->reread_at_ms) /* after an event, check before the key is put again */
+        r->check_at_ms = 0;
+    return end;
 }
 
 /* An outage does not keep the service from starting, but a refusal does. */
