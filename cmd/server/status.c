@@ -6,10 +6,21 @@
 #include <string.h>
 
 /* A learner already serves every request while its promotion commits, as the client that promoted
- * it may learn of the commit first. */
+ * it may learn of the commit first. Without a leader, a learner of phalanx-server responds as a
+ * follower does, so that operators can still log in. */
+static enum rpc_learner_refusal learner_refusal(const struct server *s,
+                                                const struct node_status *status) {
+    if (!status->is_etcd_learner || status->is_promoting)
+        return RPC_LEARNER_SERVES;
+    if (s->settings->is_etcd)
+        return RPC_LEARNER_AS_ETCD;
+    return status->leader != 0 && status->is_catching_up ? RPC_LEARNER_CATCHING_UP
+                                                         : RPC_LEARNER_SERVES;
+}
+
 void server__tell_member(struct server *s, const struct node_status *status) {
     rpc_server_set_member(s->rpc, status->cluster_id, status->member_id,
-                          status->is_etcd_learner && !status->is_promoting);
+                          learner_refusal(s, status));
 }
 
 /* Before the status shows it: who has seen there that a leader is known, or that a learner votes,
@@ -19,7 +30,7 @@ static void tell_rpc(struct server *s, const struct node_status *was,
     if (strcmp(was->leader_address, is->leader_address) != 0)
         rpc_server_set_leader(s->rpc, is->leader_address);
     if (was->cluster_id != is->cluster_id || was->member_id != is->member_id ||
-        was->is_etcd_learner != is->is_etcd_learner || was->is_promoting != is->is_promoting)
+        learner_refusal(s, was) != learner_refusal(s, is))
         server__tell_member(s, is);
     bool is_serving = health_passes(HEALTH_PROBE_GRPC, is);
     if (is_serving != health_passes(HEALTH_PROBE_GRPC, was))

@@ -1,15 +1,13 @@
 #!/usr/bin/env python3
-"""Etcd's service Cluster: members that are added before they have started, and what learners answer."""
+"""Etcd's service Cluster: members that are added before they have started."""
 import json
 
 from support import expect, main, test
 from support.client import CallFailed, insist
 from support.cluster import STEADY
 from support.proto import etcd_cluster as messages
-from support.scene import ask, stream
+from support.scene import ask
 from support.story import wait_until
-
-NOT_AT_LEARNER = "FAILED_PRECONDITION etcdserver: rpc not supported for learner"
 
 
 def call(node, method, **fields):
@@ -72,7 +70,7 @@ def who_was_added_by_address_votes_once_it_has_come(story):
 
 
 @test
-def a_learner_refuses_what_etcds_learners_refuse(story):
+def a_learner_is_promoted_and_removed_by_its_first_id(story):
     cluster = story.cluster(3, **STEADY).start()
     leader = cluster.leader()
     new = cluster.newcomer("d", **STEADY).launch()
@@ -83,21 +81,12 @@ def a_learner_refuses_what_etcds_learners_refuse(story):
     wait_for_member(leader, "d", lambda member: member.isLearner, "that it is a learner")
     wait_until(lambda: 'value: "1"' in ask(new.client(), 'KV/Range key:"a" serializable:true'), 60,
                "that it has the key")
-    wait_until(lambda: ask(new.client(), 'KV/Range key:"a"') == NOT_AT_LEARNER, 60,
-               "that it knows its role")
-    for step in ('KV/Range key:"a"', 'KV/Put key:"a"', "Lease/LeaseGrant TTL:60",
-                 "Cluster/MemberList", "Maintenance/Alarm", 'Lock/Lock name:"l"',
-                 'Watch/Watch create_request:{key:"a"}'):
-        expect(ask(new.client(), step) == NOT_AT_LEARNER, step)
-    expect("isLearner: true" in ask(new.client(), "Maintenance/Status"))
-    expect(sum(len(part.blob) for part in stream(new.client(), "Maintenance/Snapshot")) > 0)
-    expect(new.client().get("a").value == b"1", "our own API answers everywhere")
+    wait_until(lambda: "isLearner: true" in ask(new.client(), "Maintenance/Status"), 60, "that it knows its role")
 
     # The operator knows it by the number that it was given before it had started.
     wait_until(lambda: refusal_of(leader, "Promote", ID=added.member.ID)
                == "FAILED_PRECONDITION etcdserver: can only promote a learner member", 60, "that it votes")
-    wait_until(lambda: ask(new.client(), 'KV/Range key:"a"').startswith("header"), 60,
-               "that it answers")
+    wait_until(lambda: "isLearner" not in ask(new.client(), "Maintenance/Status"), 60, "that it knows of its vote")
     removed = call(leader, "Remove", ID=added.member.ID)
     expect(sorted(member.name for member in removed.members) == ["a", "b", "c"], removed)
     expect(new.exit_status(60) == 10, "who was removed stops by itself")

@@ -9,8 +9,16 @@ static struct rpc__etcd_member member_of(struct rpc_server *server) {
                                      server->ports[0].has_scheme[true]};
 }
 
-static const struct rpc__error not_at_learner = {GRPC_STATUS_FAILED_PRECONDITION,
-                                                 "etcdserver: rpc not supported for learner"};
+static struct rpc__error learner_refusal(const struct rpc_server *server) {
+    static const struct rpc__error errors[] = {
+        [RPC_LEARNER_SERVES] = {GRPC_STATUS_OK, NULL},
+        [RPC_LEARNER_CATCHING_UP] = {GRPC_STATUS_UNAVAILABLE,
+                                     "this learner is still catching up; try another member"},
+        [RPC_LEARNER_AS_ETCD] = {GRPC_STATUS_FAILED_PRECONDITION,
+                                 "etcdserver: rpc not supported for learner"},
+    };
+    return errors[atomic_load(&server->learner_refusal)];
+}
 
 /* Without a leader, operators have to log in all the same. A token tells when its password was
  * right, so it is not valid where a newer one is known. */
@@ -46,8 +54,8 @@ static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
                                   ? decode_auth(call, body, is_leaderless)
                                   : rpc__etcd_decode(call->method, &rpc__etcd_of(server)->limits,
                                                      body, &call->request, &call->request_memory);
-    if (error.code == GRPC_STATUS_OK && !call->request.is_stale && atomic_load(&server->is_learner))
-        return not_at_learner;
+    if (error.code == GRPC_STATUS_OK && !call->request.is_stale)
+        error = learner_refusal(server);
     bool is_grant = error.code == GRPC_STATUS_OK && call->request.operation == KV_LEASE_GRANT;
     return is_grant ? admit_lease(server) : error;
 }
@@ -105,7 +113,7 @@ const struct rpc__api rpc__etcd_api = {
     .error_of = rpc__etcd_error_of,
     .stopping = "etcdserver: server stopped",
     .delayed_timeout = RPC__ETCD_TIMED_OUT,
-    .learner_refusal = &not_at_learner,
+    .learner_refusal = learner_refusal,
     .waits_for_start = true,
     .has_bolt_snapshots = true,
 };

@@ -244,15 +244,17 @@ static bool refuse_if_large(struct rpc_call *call) {
 
 static struct rpc__error check_row(const struct rpc_call *call) {
     const struct rpc__method *method = call->method;
-    const struct rpc__error *learner_refusal = rpc__api(call)->learner_refusal;
+    const struct rpc__api *api = rpc__api(call);
     if (rpc_call_is_revoked(call))
         return (struct rpc__error){GRPC_STATUS_UNAUTHENTICATED, RPC_REVOKED_TEXT};
     if (call->on_answer != NULL && !(method->flags & RPC__PIPELINED))
         return (struct rpc__error){GRPC_STATUS_UNIMPLEMENTED,
                                    "no such method can be called over a stream"};
-    if (learner_refusal != NULL && !(method->flags & RPC__ON_LEARNERS) &&
-        atomic_load(&call->queue->server->is_learner))
-        return *learner_refusal;
+    if (api->learner_refusal != NULL && !(method->flags & RPC__ON_LEARNERS)) {
+        struct rpc__error refusal = api->learner_refusal(call->queue->server);
+        if (refusal.code != GRPC_STATUS_OK)
+            return refusal;
+    }
     return call->endpoint != NULL ? rpc__endpoint_check(call)
                                   : (struct rpc__error){GRPC_STATUS_OK, NULL};
 }

@@ -234,9 +234,17 @@ void rpc_server_set_lease_count(struct rpc_server *server, size_t count);
  * thread. */
 void rpc_server_set_leader(struct rpc_server *server, const char *address);
 
+/* Why this node, as a learner, refuses all of etcd's API but serializable reads, Status and
+ * Snapshot. */
+enum rpc_learner_refusal {
+    RPC_LEARNER_SERVES,      /* it refuses nothing, or is no learner */
+    RPC_LEARNER_CATCHING_UP, /* UNAVAILABLE, so that clients try another member */
+    RPC_LEARNER_AS_ETCD,     /* FAILED_PRECONDITION, until its promotion */
+};
+
 /* This node, as answers of etcd's API name it. Any thread. */
 void rpc_server_set_member(struct rpc_server *server, uint64_t cluster_id, raft_id id,
-                           bool is_learner);
+                           enum rpc_learner_refusal refusal);
 
 /* Users or roles have changed, or authentication was enabled or disabled; the config's `auth` knows
  * it already. Streams send nothing more until their clients' permissions are checked again,

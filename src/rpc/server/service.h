@@ -122,7 +122,8 @@ struct rpc__api {
     const char *stopping; /* the text of UNAVAILABLE during a graceful shutdown */
     /* The text of a timeout that is not sent shortly before the client's deadline; NULL: none. */
     const char *delayed_timeout;
-    const struct rpc__error *learner_refusal; /* NULL: learners serve every method */
+    /* The code is OK if this node refuses nothing now. NULL: learners serve every method. */
+    struct rpc__error (*learner_refusal)(const struct rpc_server *server);
     bool names_leader;       /* in the trailers of every response, not only of errors */
     bool waits_for_start;    /* its clients take an open port for a ready server */
     bool has_bolt_snapshots; /* a snapshot is a bbolt file, followed by its SHA-256 */

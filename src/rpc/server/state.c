@@ -46,8 +46,8 @@ void rpc_server_set_leader(struct rpc_server *server, const char *address) {
 }
 
 void rpc_server_set_member(struct rpc_server *server, uint64_t cluster_id, raft_id id,
-                           bool is_learner) {
-    atomic_store(&server->is_learner, is_learner);
+                           enum rpc_learner_refusal refusal) {
+    atomic_store(&server->learner_refusal, refusal);
     atomic_store(&server->cluster_id, cluster_id);
     atomic_store(&server->member_id, id);
 }

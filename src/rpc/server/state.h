@@ -186,7 +186,7 @@ struct rpc_server {
 
     _Atomic uint64_t cluster_id; /* of this node, once known */
     _Atomic raft_id member_id;
-    atomic_bool is_learner;
+    _Atomic enum rpc_learner_refusal learner_refusal;
     uint64_t leaderless_ms;               /* as configured */
     uint64_t starting_until_ms;           /* on clock_ms() */
     _Atomic uint64_t leaderless_since_ms; /* on clock_ms(); 0: a leader is known */

@@ -44,7 +44,7 @@ _PASSING = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.ABORTED, grpc.StatusCod
 
 
 def _may_pass(failed):
-    """If it is asked again. Learners refuse most of etcd's requests, until they are promoted."""
+    """If it is asked again. Learners of phalanx-etcd refuse most of etcd's requests, until they are promoted."""
     return failed.code in _PASSING or failed.detail.endswith("not supported for learner")
 
 
