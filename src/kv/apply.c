@@ -5,6 +5,7 @@
 #include "kv/lease.h"
 #include "kv/origin.h"
 #include "kv/permission.h"
+#include "kv/reuse.h"
 #include "kv/session.h"
 #include "kv/setting.h"
 #include "kv/tally.h"
@@ -104,6 +105,8 @@ static enum status apply_in_session(struct kv_machine *m, const struct kv_reques
         status = kv__session_make_room(m, request->client_id);
     if (status == STATUS_OK)
         status = kv__session_begin(m, request, &session, response, &verdict);
+    if (status == STATUS_OK && verdict == KV_SESSION_SEEN)
+        return kv__reuse_check(m, request, response);
     if (status != STATUS_OK || verdict != KV_SESSION_APPLY)
         return status;
     status = apply_write(m, request, index, response);

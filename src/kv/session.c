@@ -23,6 +23,9 @@
  * sent more than one request. */
 #define PATIENCE_SHARE 8
 
+/* What to do about a write that may have been applied, and whose response is gone. */
+#define READ_FIRST ": read the key before you repeat the write with a new client_id"
+
 _Static_assert(SESSION_WINDOW == 256, "a slot is one byte, and the sentences name it");
 
 struct answer {
@@ -167,7 +170,9 @@ static enum status begin_new(struct kv_machine *m, const struct kv_request *requ
         refuse("request_id: this client's session was evicted: continue with a new client_id",
                response, verdict);
     else if (request->sequence > SESSION_WINDOW)
-        refuse("request_id: unknown client with a sequence above 256", response, verdict);
+        refuse("request_id: unknown client with a sequence above 256: its session expired or was "
+               "lost in a restore: continue with a new client_id and sequence 1",
+               response, verdict);
     return status;
 }
 
@@ -212,8 +217,8 @@ enum status kv__session_begin(struct kv_machine *m, const struct kv_request *req
         status = begin_new(m, request, ret_response, ret_verdict);
     } else if (status == STATUS_OK && is_below_window(&session, request->sequence)) {
         refuse(session.forgotten >= request->sequence
-                   ? "request_id: the response to this sequence is no longer kept"
-                   : "request_id: the sequence is below the last 256",
+                   ? "request_id: the response to this sequence is no longer kept" READ_FIRST
+                   : "request_id: the sequence is below the last 256" READ_FIRST,
                ret_response, ret_verdict);
     } else if (status == STATUS_OK) {
         status = begin_in_window(m, request, &session, ret_response, ret_verdict);

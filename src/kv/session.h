@@ -20,7 +20,7 @@
 
 enum kv_session_verdict {
     KV_SESSION_APPLY,   /* new: apply it, then call kv__session_record() */
-    KV_SESSION_SEEN,    /* a retry: ret_response has the response of the first time */
+    KV_SESSION_SEEN,    /* the ID was used: ret_response has the response of the first time */
     KV_SESSION_REFUSED, /* ret_response says why; it must not be applied */
 };
 

@@ -463,8 +463,8 @@ def takes_a_snapshot_there_and_back(story):
     theirs = list(other.client().scan_all())
     ours = [item for item in client.scan_all() if item.key != b"after"]
     expect(theirs == ours, "every key, value, revision and version")
-    again = client.put("repeated", "x", request_id=(3, 3)).revision
-    expect(other.client().put("repeated", "x", request_id=(3, 3)).revision == again,
+    third = ours[2]
+    expect(other.client().put(third.key, third.value, request_id=(3, 3)).revision == third.mod_revision,
            "what was named is remembered")
     other.client().put("goes", "on")
     other.kill()

@@ -135,7 +135,7 @@ def a_directory_of_1_0_is_left_unchanged_until_it_is_migrated(story):
     expect([(item.key, item.value, item.mod_revision) for item in client.scan_all()] ==
            [(b"key-%03d" % number, b"%d" % number, number) for number in range(1, 201)])
     for number in (100, 200, 201):  # two retries and a new request
-        expect(client.put(f"key-{number}", str(number), request_id=(7, number)).revision == number)
+        expect(client.put(f"key-{number:03}", str(number), request_id=(7, number)).revision == number)
 
 
 @test

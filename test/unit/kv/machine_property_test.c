@@ -12,6 +12,7 @@
 
 #define KEYS 24
 #define CLIENTS 6
+#define VALUE_BYTES 300
 #define ANSWERS_MAX 4000 /* one per step */
 #define STEPS 4000
 #define RUNS 10
@@ -24,16 +25,26 @@ struct model_key {
     size_t len;
 };
 
+/* One step: a request, in terms of the model. */
+struct move {
+    struct kv_request request; /* its key and value are set by fill_in() */
+    size_t key;
+    size_t client;
+    uint8_t fill;
+};
+
+struct model_answer {
+    struct move move;
+    struct kv_response response;
+};
+
 /* A client's whole history; what is outside of the window is kept too, and not looked at. */
 struct model_client {
     bool is_known;
     uint64_t newest;
     uint64_t used_ms;
     size_t count;
-    struct {
-        uint64_t sequence;
-        struct kv_response response;
-    } answers[ANSWERS_MAX];
+    struct model_answer answers[ANSWERS_MAX];
 };
 
 struct model {
@@ -41,14 +52,6 @@ struct model {
     uint64_t logged_ms;
     struct model_key keys[KEYS];
     struct model_client clients[CLIENTS];
-};
-
-/* One step: a request, in terms of the model. */
-struct move {
-    struct kv_request request;
-    size_t key;
-    size_t client;
-    uint8_t fill;
 };
 
 static struct kv_response model_write(struct model *model, const struct move *move) {
@@ -74,10 +77,10 @@ static struct kv_response model_write(struct model *model, const struct move *mo
 }
 
 /* The answer given to this sequence since the session began, or NULL. */
-static const struct kv_response *model_seen(const struct model_client *client, uint64_t sequence) {
+static const struct model_answer *model_seen(const struct model_client *client, uint64_t sequence) {
     for (size_t i = client->count; i > 0; i--)
-        if (client->answers[i - 1].sequence == sequence)
-            return &client->answers[i - 1].response;
+        if (client->answers[i - 1].move.request.sequence == sequence)
+            return &client->answers[i - 1];
     return NULL;
 }
 
@@ -92,12 +95,12 @@ static struct kv_response model_apply(struct model *model, const struct move *mo
     if (!is_open)
         return (struct kv_response){.status = STATUS_ABORTED, .revision = model->revision};
     client->used_ms = model->logged_ms;
-    const struct kv_response *seen = model_seen(client, sequence);
+    const struct model_answer *seen = model_seen(client, sequence);
     if (seen)
-        return *seen;
+        return seen->response;
     client->is_known = true;
     client->newest = sequence > client->newest ? sequence : client->newest;
-    client->answers[client->count].sequence = sequence;
+    client->answers[client->count].move = *move;
     return client->answers[client->count++].response = model_write(model, move);
 }
 
@@ -119,16 +122,21 @@ static uint64_t random_sequence(const struct model *model, size_t client, struct
     return newest > back ? newest - back : 1;
 }
 
+/* The bytes are good until the next call. */
+static void fill_in(struct move *move) {
+    static uint8_t value[VALUE_BYTES];
+    memset(value, move->fill, sizeof value);
+    move->request.key = bytes_of_text(key_name(move->key));
+    move->request.value.data = value;
+}
+
+/* A request ID that was used before makes the move a retry. */
 static struct move random_move(const struct model *model, struct chance *chance) {
-    static uint8_t value[300];
     struct move move = {.key = chance_below(chance, KEYS), .fill = (uint8_t)chance_next(chance)};
     struct kv_request *request = &move.request;
     request->operation = chance_one_in(chance, 3) ? KV_DELETE : KV_PUT;
-    request->key = bytes_of_text(key_name(move.key));
-    if (request->operation == KV_PUT) {
-        memset(value, move.fill, sizeof value);
-        request->value = bytes_of(value, chance_below(chance, sizeof value));
-    }
+    if (request->operation == KV_PUT)
+        request->value.len = chance_below(chance, VALUE_BYTES);
     request->has_prev_revision = chance_one_in(chance, 3);
     if (request->has_prev_revision && !chance_one_in(chance, 3))
         request->prev_revision = model->keys[move.key].mod;
@@ -137,7 +145,12 @@ static struct move random_move(const struct model *model, struct chance *chance)
         move.client = chance_below(chance, CLIENTS);
         request->client_id = 1 + move.client;
         request->sequence = random_sequence(model, move.client, chance);
+        const struct model_answer *seen =
+            model_seen(&model->clients[move.client], request->sequence);
+        if (seen)
+            move = seen->move;
     }
+    fill_in(&move);
     return move;
 }
 

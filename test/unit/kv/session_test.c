@@ -26,8 +26,11 @@ static void assert_aborted(struct kv_response response, const char *detail) {
     assert_string_equal(response.detail, detail);
 }
 
-#define BELOW_WINDOW "request_id: the sequence is below the last 256"
-#define UNKNOWN_CLIENT "request_id: unknown client with a sequence above 256"
+#define READ_FIRST ": read the key before you repeat the write with a new client_id"
+#define BELOW_WINDOW "request_id: the sequence is below the last 256" READ_FIRST
+#define UNKNOWN_CLIENT \
+    "request_id: unknown client with a sequence above 256: its session expired or was lost in a " \
+    "restore: continue with a new client_id and sequence 1"
 
 /* ---- Once ---------------------------------------------------------------------------------- */
 
@@ -88,13 +91,6 @@ static void a_failed_precondition_is_an_answer_like_any_other(void **state) {
     assert_string_equal(applier_value(r, "k"), "");
 }
 
-static void a_retry_with_other_words_gets_the_first_answer(void **state) {
-    struct applier *r = *state;
-    assert_applied(applier_put_as(r, ANNA, 1, "k", "first"), 2);
-    assert_applied(applier_put_as(r, ANNA, 1, "other", "second"), 2);
-    assert_string_equal(applier_value(r, "other"), "");
-}
-
 static void clients_do_not_know_of_each_other(void **state) {
     struct applier *r = *state;
     assert_applied(applier_put_as(r, ANNA, 1, "k", "a"), 2);
@@ -132,7 +128,7 @@ static void below_the_window_is_aborted_and_nothing_applied(void **state) {
     assert_aborted(applier_put_as(r, ANNA, 1, "k", "again"), BELOW_WINDOW);
     assert_int_equal(applier_meta(r)->hash, before.hash);
     assert_int_equal(applier_meta(r)->revision, before.revision);
-    assert_applied(applier_put_as(r, ANNA, 2, "k", "again"), 3);
+    assert_applied(applier_put_as(r, ANNA, 2, "k", "v"), 3);
     assert_string_equal(applier_value(r, "k"), "v");
 }
 
@@ -295,7 +291,7 @@ static void the_sweep_reaches_the_greatest_client(void **state) {
 /* ---- The full table ------------------------------------------------------------------------- */
 
 #define RETIRED "request_id: this client's session was evicted: continue with a new client_id"
-#define FORGOTTEN "request_id: the response to this sequence is no longer kept"
+#define FORGOTTEN "request_id: the response to this sequence is no longer kept" READ_FIRST
 
 /* As if there were so many more sessions, and records of them. */
 static void crowd(struct applier *r, uint64_t sessions, uint64_t records) {
@@ -314,7 +310,7 @@ static size_t count_retired(struct applier *r) {
     size_t retired = 0;
     int64_t revision = applier_meta(r)->revision;
     for (uint64_t client = 1; client <= 1000; client++) {
-        struct kv_response again = applier_put_as(r, client, 1, "k", "v");
+        struct kv_response again = applier_put_as(r, client, 1, "flood", "v");
         if (again.status == STATUS_OK)
             assert_int_equal(again.revision, client + 1);
         else
@@ -446,7 +442,6 @@ int main(void) {
         TEST(a_retried_put_takes_effect_once),
         TEST(a_retried_delete_still_says_that_the_key_was_there),
         TEST(a_failed_precondition_is_an_answer_like_any_other),
-        TEST(a_retry_with_other_words_gets_the_first_answer),
         TEST(clients_do_not_know_of_each_other),
         TEST(sessions_survive_flush_and_restart),
         TEST(sequences_may_arrive_out_of_order),
