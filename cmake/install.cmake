@@ -25,7 +25,7 @@ install(FILES ${manual}/phalanx.fish DESTINATION share/fish/vendor_completions.d
 install(FILES ${manual}/_phalanx DESTINATION share/zsh/site-functions)
 install(FILES deploy/helm/phalanx/alerts.yaml deploy/grafana.json DESTINATION share/phalanx)
 install(DIRECTORY deploy/kubernetes deploy/helm DESTINATION share/phalanx)
-install(DIRECTORY proto/phalanx DESTINATION share/phalanx/proto FILES_MATCHING PATTERN *.proto)
+install(DIRECTORY proto/phalanx proto/etcd DESTINATION share/phalanx/proto FILES_MATCHING PATTERN *.proto)
 install(FILES README.md CHANGELOG.md SECURITY.md LICENSE deploy/phalanx.env
   DESTINATION share/doc/phalanx)
 install(DIRECTORY docs DESTINATION share/doc/phalanx

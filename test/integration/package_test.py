@@ -17,6 +17,7 @@ INSTALLED = ("bin/phalanx", "bin/phalanx-server", "bin/phalanx-etcd", "share/man
              "share/man/man8/phalanx-server.8", "share/man/man8/phalanx-etcd.8",
              "share/bash-completion/completions/phalanx",
              "share/fish/vendor_completions.d/phalanx.fish", "share/phalanx/proto/phalanx/v1/kv.proto",
+             "share/phalanx/proto/etcd/lease.proto", "share/phalanx/proto/etcd/header.proto",
              "share/doc/phalanx/README.md", "share/doc/phalanx/LICENSE")
 
 PAGES = ("phalanx.1", "phalanx-server.8", "phalanx-etcd.8")
