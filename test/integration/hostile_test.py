@@ -9,6 +9,8 @@ import time
 
 from support import expect, main, test
 from support.client import Client, insist
+from support.http2 import (ACK, CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, HELLO, PING, PREFACE,
+                           PRIORITY, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame, message, request_headers, text)
 from support.proto import kv
 from support.story import IS_INSTRUMENTED, allow_files, is_soon, patient, wait_until
 
@@ -76,36 +78,6 @@ class Victim:
 
 
 # ---- HTTP/2 by hand -----------------------------------------------------------------------------
-
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = \
-    range(10)
-END_STREAM, END_HEADERS = 1, 4
-ACK = 1
-
-
-def frame(kind, flags=0, stream=0, payload=b""):
-    return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + \
-        payload
-
-
-def text(data):
-    return bytes([len(data)]) + data
-
-
-def request_headers(path=b"/phalanx.v1.KVService/Put"):
-    """HPACK without tables: POST, http, and literals."""
-    return (b"\x83\x86" + b"\x04" + text(path) + b"\x01" + text(b"localhost") +
-            b"\x0f\x10" + text(b"application/grpc") + b"\x00" + text(b"te") + text(b"trailers"))
-
-
-def message(request):
-    body = request.SerializeToString()
-    return b"\0" + len(body).to_bytes(4, "big") + body
-
-
-HELLO = PREFACE + frame(SETTINGS)
-
 
 def pour(connection, data, seconds, limit_bytes=None):
     """Sends `data` again and again, reading nothing, until the time is up, the other side closes,
