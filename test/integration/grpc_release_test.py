@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
 """What rests on gRPC's private interfaces has its effect. docs/design/rpc.md lists them.
 
-The differences show on the release build, which `make dist-test` runs this on."""
+The differences show on the release build, which `make test-all` runs this on."""
 import contextlib
+import itertools
 import socket
+import struct
 import time
 
-from support import bulk, expect, main, test
+from support import bulk, expect, http2, main, test
 from support.cluster import STEADY
 from support.neighborhood import anonymous_mb
+from support.proto import etcd_kv
 from support.server import with_fault
 from support.story import IS_INSTRUMENTED, patient, wait_until
 from support.tls import Authority
@@ -75,6 +78,44 @@ def a_peer_that_answers_no_ping_is_dropped_after_the_keepalive_timeout(story):
         with contextlib.suppress(ConnectionResetError):
             while connection.recv(4096):
                 expect(time.monotonic() - began < 30, "the connection is still open")
+
+
+def read_frame(frames):
+    expect(head := frames.read(9), "the connection was closed")
+    return head[3], head[4], frames.read(int.from_bytes(head[:3], "big"))
+
+
+@test
+def a_burst_that_keeps_to_the_stream_limit_is_not_refused(story):
+    """As Go's client does, it opens the next stream as soon as one has ended."""
+    total, max_concurrent_streams = 4000 if IS_INSTRUMENTED else 20_000, 3
+    host, port = story.server(MEMORY_MB=2048, **STEADY).start().address.split(":")
+    headers = http2.request_headers(b"/etcdserverpb.KV/Put")
+    body = http2.message(etcd_kv.PutRequest(key=b"burst"))
+    streams = iter(range(1, 2 * total, 2))
+
+    def calls(count):
+        return b"".join(http2.frame(http2.HEADERS, http2.END_HEADERS, stream, headers) +
+                        http2.frame(http2.DATA, http2.END_STREAM, stream, body)
+                        for stream in itertools.islice(streams, count))
+
+    with socket.create_connection((host, int(port)), patient(60)) as connection, connection.makefile("rb") as frames:
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        connection.sendall(http2.HELLO + http2.frame(http2.WINDOW_UPDATE, payload=(1 << 30).to_bytes(4, "big")))
+        limit = dict(struct.iter_unpack(">HI", read_frame(frames)[2]))[max_concurrent_streams]
+        expect(limit < total, limit)
+        connection.sendall(http2.frame(http2.SETTINGS, http2.ACK) + calls(limit))
+        responses = ended = 0
+        while ended < total:
+            kind, flags, payload = read_frame(frames)
+            expect(kind not in (http2.RST_STREAM, http2.GOAWAY), "frame", kind, payload, "after", ended, "calls")
+            responses += kind == http2.DATA
+            if kind == http2.HEADERS and flags & http2.END_STREAM:
+                ended += 1
+                connection.sendall(calls(1))
+            elif kind in (http2.PING, http2.SETTINGS) and not flags & http2.ACK:
+                connection.sendall(http2.frame(kind, http2.ACK, payload=payload * (kind == http2.PING)))
+    expect(responses == total, "only", responses, "puts succeeded")
 
 
 if __name__ == "__main__":

@@ -115,6 +115,9 @@ size_t rpc__grpc_server_args(grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]
     /* The server awaits one call at a time, and a burst of 1,000 would get some cancelled. */
     ret_args[2] = rpc__integer_arg("grpc.server.max_pending_requests", 16384);
     ret_args[3] = rpc__integer_arg("grpc.server.max_pending_requests_hard_limit", 32768);
+    /* The core would also count the calls that have ended but are not yet freed, and reset the
+     * streams of a client that keeps to MAX_CONCURRENT_STREAMS. The memory guard bounds those. */
+    ret_args[4] = rpc__integer_arg("grpc.http.overload_protection", 0);
     return RPC__GRPC_SERVER_ARGS_MAX;
 }
 
