@@ -49,7 +49,7 @@ static _Noreturn void end_by_signal(void) {
     if (cleanup.run)
         cleanup.run(cleanup.context);
     (void)raise(interruption);
-    _exit(128 + interruption); /* the first process of a container survives its own signal */
+    _exit(128 + interruption); /* in case this thread blocks the signal */
 }
 
 void cli_shell_defer_interruptions(void) {
