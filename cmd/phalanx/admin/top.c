@@ -15,10 +15,8 @@
 /* Time between two refreshes; the servers' reports are renewed as often. */
 #define REFRESH_MS 1000
 
-/* Move the cursor home, and erase what is below the table: its lines are written over. */
 #define TO_THE_TOP "\033[H"
 #define ERASE_BELOW "\033[J"
-#define CLEAR "\033[2J"
 #define HIDE_CURSOR "\033[?25l"
 #define SHOW_CURSOR "\033[?25h"
 
@@ -34,15 +32,23 @@ static void attempt_report(void *context, struct rpc_client *client, uint64_t ti
     rpc_client_report(client, timeout_ms, context, ret_outcome);
 }
 
-static enum cli_exit show_once(void *context, struct cli_caller *caller) {
-    const struct cli_invocation *invocation = context;
-    static struct node_report report; /* large */
+static struct node_report report; /* large */
+
+static enum cli_exit fetch_report(const struct cli_invocation *invocation,
+                                  struct cli_caller *caller) {
     cli_caller_hurry(caller);
     enum cli_exit end =
         cli_caller_read(caller, invocation->command->name, false, attempt_report, &report);
+    if (end == CLI_EXIT_OK)
+        cli_check_one_cluster(caller, &report.findings);
+    return end;
+}
+
+static enum cli_exit show_once(void *context, struct cli_caller *caller) {
+    const struct cli_invocation *invocation = context;
+    enum cli_exit end = fetch_report(invocation, caller);
     if (end != CLI_EXIT_OK)
         return end;
-    cli_check_one_cluster(caller, &report.findings);
     if (invocation->flags->is_json)
         cli_mesh_print_json(&report);
     else
@@ -72,10 +78,15 @@ static bool wait_for_key(bool has_keys) {
     return ready <= 0 || (read(STDIN_FILENO, &key, 1) == 1 && key != 'q' && key != 'Q');
 }
 
+/* A silent member delays the report by seconds, so the old table stays until then. Meanwhile,
+ * errors wait in the buffer of stderr, or they would be erased with the table. */
 static enum cli_exit refresh(void *invocation, struct cli_caller *caller) {
+    enum cli_exit end = fetch_report(invocation, caller);
     printf(TO_THE_TOP ERASE_BELOW);
     (void)cli_output_flush();
-    enum cli_exit end = show_once(invocation, caller);
+    (void)fflush(stderr);
+    if (end == CLI_EXIT_OK)
+        cli_mesh_print(&report);
     printf("\nq ends it\n");
     return cli_output_flush() ? end : CLI_EXIT_ERROR;
 }
@@ -89,7 +100,9 @@ static enum cli_exit show_until_key(void *invocation, struct cli_caller *caller)
         if (!cli_signal_is_ignored(signals[i]))
             (void)sigaction(signals[i], &action, NULL);
     bool has_keys = take_keys(&before);
-    printf(HIDE_CURSOR CLEAR);
+    static char errors[BUFSIZ];
+    (void)setvbuf(stderr, errors, _IOFBF, sizeof errors);
+    printf(HIDE_CURSOR);
     enum cli_exit end = refresh(invocation, caller);
     while (wait_for_key(has_keys))
         end = refresh(invocation, caller);
