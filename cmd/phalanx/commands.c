@@ -391,9 +391,9 @@ const struct cli_command cli_commands[] = {
     {"cert", "NAME", NULL, "issue a client certificate from the cluster key",
      "Writes ca.pem, NAME.pem and NAME.key, for etcdctl or any gRPC client. Needs no server, only\n"
      "PHALANX_CLUSTER_KEY or PHALANX_CLUSTER_KEY_FILE. NAME is the user once authentication is\n"
-     "enabled. The certificate expires after -ttl, by default 365d.\n"
+     "enabled. The certificate expires after -ttl, by default 3650d (ten years).\n"
      "See also `cert revoke`, and `revocations` for the list.",
-     1, 1, FLAGS(OWN(TTL, "how long the certificate is valid (365d)"), FLAG(DIR), FLAG(OUTPUT)),
+     1, 1, FLAGS(OWN(TTL, "how long the certificate is valid (3650d)"), FLAG(DIR), FLAG(OUTPUT)),
      cli_run_cert},
     {"revocations", "", NULL, "list the revoked certificates",
      "`phalanx clients` shows the certificates in use.", 0, 0, FLAGS(ASKING), cli_run_revocations},

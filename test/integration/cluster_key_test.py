@@ -165,6 +165,17 @@ def starts_with_a_wrong_clock_a_new_address_and_after_a_restore_with_another_key
 
 
 @test
+def a_certificate_and_its_ca_are_valid_for_ten_years_by_default(story):
+    def is_valid_in(days, path):
+        command = ["openssl", "x509", "-in", path, "-noout", "-checkend", str(days * 86400)]
+        return subprocess.run(command, capture_output=True, check=False).returncode == 0
+    ca, _, cert = issue(story, OLD, "ann")
+    expect(is_valid_in(3649, cert) and not is_valid_in(3651, cert) and is_valid_in(3651, ca))
+    _, _, cert = issue(story, OLD, "ann", "-ttl", "30d")
+    expect(is_valid_in(29, cert) and not is_valid_in(31, cert))
+
+
+@test
 def neither_the_key_nor_what_is_derived_from_it_is_shown_or_stored(story):
     key = story.cli("keygen").out.strip()
     expect(re.fullmatch("[0-9a-f]{64}", key) and key != story.cli("keygen").out.strip())

@@ -17,7 +17,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define TTL_S_DEFAULT ((uint64_t)365 * 86400)
+/* Ten years. Nothing renews a client's certificate, and a leaked one can be revoked. */
+#define TTL_S_DEFAULT ((uint64_t)3650 * 86400)
 
 /* `keygen > FILE` gets the umask. Restrict the file only if it is empty, and so not yet in use. */
 static void protect_output(void) {
