@@ -139,6 +139,7 @@ static void report_read(struct backup_archive *a) {
                      "a key is set, but some objects are not encrypted, and so not authenticated");
     }
     a->done_bytes += a->sealed.len;
+    a->content_bytes += a->content.len;
     if (a->observer.progress && a->total_bytes > 0)
         a->observer.progress(a->observer.context, least(a->done_bytes, a->total_bytes),
                              a->total_bytes);

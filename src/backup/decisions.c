@@ -74,8 +74,10 @@ static enum status read_cluster(struct backup_archive *a, struct backup_target n
     struct backup_replay r = {a, newest, .last_index = backup_last_index(a, newest.cluster_id),
                               .omits_keys = !PLANTED(restore_builds_newest)};
     enum status status = backup__replay_to_target(&r);
-    if (!r.restore) /* the target directory is unusable */
+    if (!r.restore || (status == STATUS_DISK_FULL && newest.directory)) {
+        store_restore_free(r.restore); /* the target directory is unusable */
         return status;
+    }
     if (r.has_base && (status == STATUS_OK || status == STATUS_NOT_FOUND || r.is_store_down)) {
         struct backup_decisions *d = calloc(1, sizeof *d);
         CHECK(d != NULL);
@@ -119,6 +121,8 @@ enum status backup_decisions_read(struct backup_archive *archive,
         if (*decisions && (*decisions)->cluster_id != r.target.cluster_id)
             (*decisions)->protections = 0; /* a drill has its own settings */
     }
+    if (status == STATUS_DISK_FULL && target->directory)
+        backup__explain_full_disk(&r, 0);
     return status == STATUS_OK ? backup_list(archive, archive->listed_cluster_id) : status;
 }
 

@@ -16,6 +16,7 @@ struct backup_archive {
     bool has_warned_of_plaintext;
     uint64_t done_bytes; /* for the observer */
     uint64_t total_bytes;
+    uint64_t content_bytes; /* `done_bytes` after decompression */
 
     /* The object that was last read or written. */
     struct backup_buffer sealed;

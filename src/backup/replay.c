@@ -32,7 +32,8 @@ enum status backup__start_from(struct backup_replay *r, struct backup_object *ba
                              ? store_restore_new_replacing(directory, r->target.name, &r->restore)
                              : store_restore_new(directory, r->target.name, &r->restore);
     if (status != STATUS_OK)
-        return FAILURE(&r->archive->failure, STATUS_IO, "%s: %s",
+        return FAILURE(&r->archive->failure, status == STATUS_DISK_FULL ? status : STATUS_IO,
+                       "%s: %s",
                        directory ? store_directory_path(directory)
                                  : "the temporary directory (TMPDIR)",
                        status == STATUS_BUSY
@@ -175,7 +176,7 @@ enum status backup__choose_cluster(struct backup_replay *r) {
 
 /* Returns the newest base before the target. A base at the target's revision may hold later user or
  * lease changes, so an earlier base is preferred if its segments reach the target. */
-static struct backup_object *choose_base(const struct backup_replay *r) {
+struct backup_object *backup__choose_base(const struct backup_replay *r) {
     const struct backup_target *target = &r->target;
     struct backup_object *same = NULL;
     for (size_t i = r->archive->count; i-- > 0;) {
@@ -232,13 +233,13 @@ static enum status apply_to_target(struct backup_replay *r) {
 
 enum status backup__replay_to_target(struct backup_replay *r) {
     struct backup_archive *a = r->archive;
-    for (struct backup_object *base = choose_base(r); base; base = choose_base(r)) {
-        a->done_bytes = 0;
+    for (struct backup_object *base = backup__choose_base(r); base; base = backup__choose_base(r)) {
+        a->done_bytes = a->content_bytes = 0;
         a->total_bytes = backup__base_bytes(a, base) + backup__bytes_after(a, base);
         enum status status = backup__start_from(r, base);
         if (status == STATUS_OK)
             return apply_to_target(r);
-        if (!base->is_corrupt || !choose_base(r))
+        if (!base->is_corrupt || !backup__choose_base(r))
             return status;
         (void)backup__tolerate(r, status);
     }
@@ -270,6 +271,8 @@ enum status backup_replay(struct backup_archive *archive, const struct backup_ta
                          "the archive has no revision %" PRId64, target->revision);
     if (status != STATUS_OK) {
         store_restore_free(r.restore);
+        if (status == STATUS_DISK_FULL && target->directory)
+            backup__explain_full_disk(&r, archive->content_bytes);
         return status;
     }
     if (r.next_ms == 0 && r.reached_ms < target->at_ms)

@@ -169,5 +169,8 @@ enum status recovery_build(const struct recovery_sources *sources,
         status = store_restore_install(r.restore, target->role);
     if (status == STATUS_OK)
         (void)snprintf(r.result.aside, sizeof r.result.aside, "%s", store_restore_aside(r.restore));
-    return finish(&r, status, ret_result);
+    status = finish(&r, status, ret_result);
+    if (status == STATUS_DISK_FULL)
+        store_restore_explain_full_disk(target->directory, r.done_bytes, r.total_bytes, failure);
+    return status;
 }

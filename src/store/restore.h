@@ -24,6 +24,7 @@
 #ifndef PHALANX_STORE_RESTORE_H
 #define PHALANX_STORE_RESTORE_H
 
+#include "base/failure.h"
 #include "kv/load.h"
 #include "node/node_conversion.h"
 #include "store/store.h"
@@ -56,6 +57,11 @@ MUST_USE enum status store_restore_resume(struct store_directory *directory);
 MUST_USE enum status store_restore_new_scratch(struct store_restore **ret_restore);
 
 void store_restore_free(struct store_restore *restore);
+
+/* After STATUS_DISK_FULL and store_restore_free(): says how much space the restore needs, and what
+ * to do. It had read `read_bytes` of `total_bytes` (0: unknown), both uncompressed. */
+void store_restore_explain_full_disk(const struct store_directory *directory, uint64_t read_bytes,
+                                     uint64_t total_bytes, struct failure *failure);
 
 /* ---- The base ------------------------------------------------------------------------------ */
 

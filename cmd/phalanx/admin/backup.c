@@ -199,6 +199,17 @@ static enum cli_exit verify(struct job *job) {
     return CLI_EXIT_OK;
 }
 
+/* The replay is complete, and its last changes do not fit. */
+static enum cli_exit fail_at_the_end_of_the_disk(struct job *job) {
+    uint64_t read_bytes = backup_totals(job->archive).bytes;
+    store_restore_free(job->restore);
+    job->restore = NULL;
+    store_restore_explain_full_disk(job->target.directory, read_bytes, read_bytes,
+                                    &job->reporter.failure);
+    cli_error("%s: %s", job->invocation->command->name, job->reporter.failure.text);
+    return CLI_EXIT_ERROR;
+}
+
 static enum cli_exit restore(struct job *job) {
     const char *path = job->flags->data_dir;
     enum status status = store_restore_open(path, &job->target.directory);
@@ -223,6 +234,8 @@ static enum cli_exit restore(struct job *job) {
         status = recovery_supersede_etcd(job->target.directory, &job->reporter.failure);
     if (status == STATUS_OK)
         status = store_restore_install(job->restore, STORE_RESTORE_RELATED);
+    if (status == STATUS_DISK_FULL)
+        return fail_at_the_end_of_the_disk(job);
     if (status != STATUS_OK)
         return fail(job, path, status_text(status));
     print_restored(job, &meta, bump);
