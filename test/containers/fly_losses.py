@@ -23,7 +23,7 @@ def update(operator, restarts):
 
 def lose_host(machine):
     machine.kill()
-    machine.is_host_down = True
+    machine.host_status = "unreachable"
 
 
 def fly_member_down(story):
@@ -42,7 +42,7 @@ def fly_member_down(story):
     expect("2 of 5 voters would remain" in update(operator, restarts=0))
 
     story.say("two regions are lost")
-    first.is_host_down = second.is_host_down = False
+    first.host_status = second.host_status = "ok"
     operator.destroy(first, second)
     commands = re.findall(r"fly ssh console .* member replace .*", update(operator, restarts=0))
     expect(len(commands) == 2, commands)

@@ -65,7 +65,7 @@ class Machine(Host):
         self.volume, self.region, volume.machine = volume, volume.region, self
         self.node = self.data_dir = f"phalanx-test-{self.id}"
         self.state = "stopped"
-        self.is_host_down = False
+        self.host_status = "ok"  # or "unreachable" or "unknown"
         self._change = None  # the thread that is changing its state
         self.checks = {}  # by name: whether it passed last
         self.health_failures = []  # of /health, after it had passed

@@ -24,7 +24,7 @@ from support.story import ROOT
 FLAGS = {
     "launch": ("name region", "copy-config no-deploy ha=false"),
     "deploy": ("app primary-region image image-label only-machines strategy vm-size vm-memory",
-               "ha=false build-only push update-only"),
+               "ha=false build-only push update-only detach"),
     "apps list": ("", "quiet"),
     "apps create": ("org", ""),
     "secrets list": ("app", "json"),
@@ -155,10 +155,16 @@ class Flyctl:
         require(given.arguments, "requires at least one SECRET=VALUE pair")
         self.app.secrets.update(pair.split("=", 1) for pair in given.arguments)
         if not given.stage:
-            self._restart_one_by_one(self.app.machines)
+            self._deploy_secrets()
+
+    def _deploy_secrets(self):
+        """With the configuration of the last release, not fly.toml. The secrets are stored already."""
+        for machine in self.app.machines:
+            require(machine.host_status == "ok", f"failed to acquire a lease on {machine.id}")
+        self._restart(self.app.machines)
 
     def secrets_import(self, given):
-        given.arguments = given.stdin.splitlines()
+        given.arguments = [line.partition("#")[0] for line in given.stdin.splitlines()]
         self.secrets_set(given)
 
     def storage_create(self, given):
@@ -170,7 +176,7 @@ class Flyctl:
         port = self.bucket.server_port
         self.app.secrets.update(BUCKET_NAME=given.name, AWS_REGION="auto", AWS_ACCESS_KEY_ID="tid_mock",
                                 AWS_SECRET_ACCESS_KEY=SECRET, AWS_ENDPOINT_URL_S3=f"http://[{TEST_ADDRESS}]:{port}")
-        self._restart_one_by_one(self.app.machines)
+        self._deploy_secrets()
 
     # ---- Volumes
 
@@ -208,9 +214,9 @@ class Flyctl:
     def _wait_for_checks(self, machine):
         require(machine.wait_for_checks(), f"timeout waiting for health checks of {machine.id}: {machine.checks}")
 
-    def _restart_one_by_one(self, machines, waits=True):
+    def _restart(self, machines, is_detached=False):
+        """Only a rolling deploy that is not detached waits for each machine before it stops the next."""
         for machine in machines:
-            require(not machine.is_host_down, f"failed to acquire a lease on {machine.id}")
             machine.settle()
             if machine.state == "started":
                 require(self.app.config["deploy"]["max_unavailable"] == 1, "the stand-in updates one at a time")
@@ -218,23 +224,29 @@ class Flyctl:
                 self.app.check_quorum_without(machine)
                 machine.stop()
                 machine.begin("replacing", machine.start)
-                if waits:
+                if not is_detached and self.app.config["deploy"]["strategy"] != "immediate":
                     self._wait_for_checks(machine)
 
     def deploy(self, given):
-        """Every image is the one that the stage `image` built."""
+        """Every image is the one that the stage `image` built. The release stores --strategy, but not --detach."""
         if given.push:
             self.images.add(f"registry.fly.io/{self.app.name}:{given.image_label}")
         if given.build_only:
             return
         require(not given.image or given.image in self.images, f"Could not find image {given.image}")
         self.app.config = tomllib.loads((given.directory / "fly.toml").read_text())
-        chosen = [one for one in self.app.machines if not given.only_machines or one.id in given.only_machines]
+        if given.strategy:
+            self.app.config["deploy"]["strategy"] = given.strategy
+        chosen = [one for one in self.app.machines
+                  if not given.only_machines or one.id in given.only_machines.split(",")]
+        for machine in chosen:  # before any update
+            require(machine.host_status == "ok", f"machine '{machine.id}' requires manual intervention: its volume is "
+                    "on an unreachable host")
         pinned = next((guest_of(vm.get("size"), vm.get("memory")) for vm in self.app.config.get("vm", [])), None)
         if chosen or given.update_only:
             for machine in chosen:
                 machine.guest = pinned or machine.guest
-            self._restart_one_by_one(chosen, waits=given.strategy != "immediate")
+            self._restart(chosen, given.detach)
         else:  # with a mount, exactly one machine
             region = given.primary_region or self.app.config["primary_region"]
             is_first = not self.app.has_complete_release
@@ -262,12 +274,12 @@ class Flyctl:
     def _machine(self, name):
         machine = next((one for one in self.app.machines if one.id == name), None)
         require(machine, f"machine {name} was not found")
-        require(not machine.is_host_down, f"the host of machine {name} is unreachable")
+        require(machine.host_status != "unreachable", f"the host of machine {name} is unreachable")
         return machine
 
     def machine_list(self, _):
         return as_json([{"id": one.id, "name": "misty-sun", "state": one.state, "region": one.region,
-                         "host_status": "unreachable" if one.is_host_down else "ok",
+                         "host_status": one.host_status,
                          "private_ip": one.ip,
                          "config": {"guest": one.guest, "mounts": [{"volume": one.volume.id, "name": "nested"}]},
                          "events": [{"id": "nested", "type": "start"}]} for one in self.app.machines])

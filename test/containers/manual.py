@@ -13,8 +13,8 @@ def blocks(heading, page="deployment", language="sh"):
 
 
 def commands(heading, index=0, **placeholders):
-    """The lines of one block, without comments and with the placeholders filled in."""
+    """The lines of one block, without comments or a final `&&`, and with the placeholders filled in."""
     block = blocks(heading)[index].replace("\\\n", " ")
     for name, value in placeholders.items():
         block = re.sub(rf"\b{name}\b", str(value), block)
-    return [re.sub(r"\s+# .*", "", line) for line in block.splitlines()]
+    return [re.sub(r"\s+# .*", "", line).removesuffix(" &&") for line in block.splitlines()]
