@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Creates a five-region cluster on Fly.io, or updates it, and verifies it with a put and a get.
 #
-#   deploy/fly.sh APP [--backup BUCKET | --restore FILE] [--org ORG] [--regions LIST] [--image REF]
+#   deploy/fly.sh APP [--backup BUCKET | --restore FILE] [--monitor URL] [--org ORG] [--regions LIST] [--image REF]
 #
 #   --backup BUCKET  create this Tigris bucket, back up to it, and restore if all volumes are lost
 #   --restore FILE   start a new app from the backup of a lost one, whose saved file this is
+#   --monitor URL    set or change MONITOR_URL, the heartbeat monitor that alerts you of trouble
 #   --org ORG        the organization of a new app
 #   --regions LIST   five regions, the primary first; default: the app's own, or ord,jnb,lhr,sin,fra
 #   --image REF      deploy this image instead of building the Dockerfile
@@ -12,8 +13,8 @@
 # A new cluster gets a CLUSTER_KEY, and so mutual TLS. The keys and all that a restore needs are
 # saved in ~/.config/phalanx/APP.env. An update restarts a machine only while the cluster can spare
 # it. Run the script again after any failure: it creates only what is missing, and never replaces
-# a secret or destroys anything. Machines and volumes keep their sizes, and a restore extends volumes
-# that are too small for the backup. It needs flyctl, logged in.
+# a key or destroys anything. Machines and volumes keep their sizes, and a restore extends volumes
+# that are too small for the backup. It needs flyctl, logged in, and an account that is not a trial.
 # PHALANX_WAIT_S limits each wait for the cluster; default 300.
 set -euo pipefail
 # This runs on laptops: keep to bash 3.2, and to what the tools of macOS and BusyBox share.
@@ -23,7 +24,7 @@ size=5 # BOOTSTRAP_EXPECT in fly.toml
 volume_name=phalanx_data
 volume_gb_max=256 # four times the largest state
 wait_s=${PHALANX_WAIT_S:-300}
-app='' bucket='' restore_file='' org='' image='' regions=''
+app='' bucket='' restore_file='' monitor_url='' org='' image='' regions=''
 
 say() {
     echo "fly.sh: $*" >&2
@@ -39,8 +40,9 @@ usage() { # status
     exit "$1"
 }
 
+# A URL in the wrong place may be the monitor's, which is a secret.
 reject() {
-    say "$@"
+    say "$(sed -E 's,://[^ ]*[^ :;],://...,g' <<<"$*")"
     exit 2
 }
 
@@ -67,6 +69,13 @@ are_regions() { # list
     [[ $1 =~ ^[a-z]{3}(,[a-z]{3}){4}$ && $(tr , '\n' <<<"$1" | sort -u | wc -l) -eq $size ]]
 }
 
+# A server does not start with a malformed URL, and flyctl would cut this one at a #.
+is_monitor_url() { # text
+    local LC_ALL=C pattern='^https?://([^/?@]*@)?([A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(:([0-9]{1,5}))?([/?].*)?$'
+    [[ ${#1} -lt 1024 && $1 != *[![:graph:]]* && $1 != *[\"\'\<\>#]* && $1 != *,http*://* && $1 =~ $pattern ]] &&
+        [ $((10#0${BASH_REMATCH[4]})) -le 65535 ]
+}
+
 parse_arguments() {
     while [ $# -gt 0 ]; do
         case $1 in
@@ -74,6 +83,7 @@ parse_arguments() {
             --*=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" && continue ;;
             --backup) bucket=${2:-} ;;
             --restore) restore_file=${2:-} ;;
+            --monitor) monitor_url=${2:-} ;;
             --org) org=${2:-} ;;
             --regions) regions=${2:-} ;;
             --image) image=${2:-} ;;
@@ -91,6 +101,8 @@ parse_arguments() {
     [[ $bucket =~ ^[a-z0-9.-]*$ ]] || reject "--backup $bucket: give the name of a bucket, not a URL"
     [ -z "$bucket" ] || [ -z "$restore_file" ] || reject "give --backup or --restore; a restored app keeps the bucket"
     [[ -z $restore_file || -f $restore_file && -r $restore_file ]] || reject "--restore $restore_file: cannot read this file"
+    [ -z "$monitor_url" ] || is_monitor_url "$monitor_url" ||
+        reject "--monitor: give one http or https URL of at most 1023 ASCII characters, without spaces, quotes or #"
     [ -z "$regions" ] || are_regions "$regions" ||
         reject "--regions $regions: give $size different region codes, separated by commas"
 }
@@ -105,6 +117,11 @@ list() { # kind field...
             number = $3; gsub(/[^0-9]/, "", number); value[tolower($2)] = $4 number
         }
         /^    }/ { for (i = 1; i <= n; i++) printf "%s%s", value[names[i]], (i < n ? " " : "\n"); split("", value) }'
+}
+
+# flyctl cannot update the machines of a host that is unreachable or in the state unknown.
+lost_machines() {
+    list machine id host_status | awk '$2 != "" && $2 != "ok" { print $1 }'
 }
 
 # Runs a command line on a machine, where the CLI finds the cluster key in the environment.
@@ -142,7 +159,7 @@ replacements() {
 
 # Fly.io never shows a secret again, so the file has all that clients and a restore need.
 saved_names="PHALANX_CLUSTER_KEY CLUSTER BACKUP_URL BACKUP_KEY BACKUP_S3_SSE BACKUP_S3_KMS_KEY_ID AWS_REGION
-    AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_S3_FORCE_PATH_STYLE"
+    AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_S3_FORCE_PATH_STYLE MONITOR_URL"
 
 # Matches the start of a line that sets this name, also after a byte order mark.
 assignment() { # name
@@ -165,7 +182,7 @@ save() { # name value
     [ "$old" != "$value" ] || return 0
     [[ $value != *[!A-Za-z0-9+/=,.:_-]* ]] || value="'$value'"
     # A server that is started in a shell with this file must not pass for the cluster.
-    ! has "$1" "CLUSTER REGIONS VOLUME_GB VM_SIZE VM_MEMORY_MB" || prefix=''
+    ! has "$1" "CLUSTER MONITOR_URL REGIONS VOLUME_GB VM_SIZE VM_MEMORY_MB" || prefix=''
     (
         umask 077 && mkdir -p "${key_file%/*}" && touch "$key_file" &&
             LC_ALL=C awk -v old="$(assignment "$1")" '{ print ($0 ~ old ? "# " : "") $0 }' "$key_file" >"$key_file.new" &&
@@ -216,7 +233,7 @@ choose_sizes() {
     gb=$(list volumes name size_gb | awk -v name=$volume_name '$1 == name { print $2 }' | sort -n | tail -n 1)
     guest=$(list machine memory_mb cpus cpu_kind | sort -k1,1n -k2,2n | tail -n 1)
     read -r memory cpus kind <<<"$guest"
-    volume_gb=$(remember VOLUME_GB '[1-9][0-9]*' "$gb" 1)
+    volume_gb=$(remember VOLUME_GB '[1-9][0-9]*' "$gb" 3)
     vm_memory_mb=$(remember VM_MEMORY_MB '[1-9][0-9]*' "$memory" 512)
     vm_size=$(remember VM_SIZE '[a-z-]+[0-9]+x' "${kind:+${kind/shared/shared-cpu}-${cpus}x}" shared-cpu-2x)
 }
@@ -262,11 +279,11 @@ extend_volumes() { # gigabytes
     done
 } >&4 2>&4
 
-# Prints twice the size of a machine's volume in GB, if at least this much of it is in use.
+# Prints twice the size of a machine's volume in GB, up to the maximum, if at least this much of it is in use.
 doubled_gb() { # machine percent
     on_machine "$1" "df -Pk /data" | awk -v percent="$2" -v max=$volume_gb_max '
         NR == 2 && $5 + 0 >= percent { gb = 2 * (int(($2 - 1) / 1048576) + 1) }
-        END { if (gb == 0 || gb > max) exit 1; print gb }'
+        END { if (gb == 0 || gb >= 2 * max) exit 1; print (gb < max ? gb : max) }'
 }
 
 # The app may have grown since its file was saved, and only a replay shows how much space a
@@ -474,12 +491,13 @@ can_restart_all() {
 # A machine that does not serve may have been broken by this very image or these secrets, also in an
 # earlier run. No other is risked then, unless an updated one serves. A lost host is no such sign.
 can_risk_another() {
-    local machine machines
+    local machine machines lost
     for machine in $updated; do
         [ "$(condition "$machine")" != up ] || return 0
     done
-    machines=$(list machine id host_status | awk '$2 != "unreachable" { print $1 }') || return
+    machines=$(list machine id) && lost=$(lost_machines) || return
     for machine in $machines; do
+        ! has "$machine" "$lost" || continue
         [ "$(condition "$machine")" != up ] || continue
         echo "machine $machine does not serve, so the update could break the others too. See" \
             "'fly logs --app $app --machine $machine', then deploy a working image, or see" \
@@ -488,10 +506,24 @@ can_risk_another() {
     done
 }
 
+skip_lost_machines() {
+    local machine
+    for machine in $(lost_machines); do
+        has "$machine" "$pending" || continue
+        say "warning: skipping machine $machine, because Fly.io cannot reach its host;" \
+            "see 'Replace a machine' in docs/deployment.md"
+        not_updated="$not_updated $machine"
+        pending=$(sed "/^$machine\$/d" <<<"$pending")
+    done
+}
+
 # Updates the first of $pending that the cluster can spare, and removes it there. A machine that
-# is down goes first, since the update may repair it, and its checks may never pass.
+# is down goes first, since the update may repair it, and its checks may never pass. Never pass
+# --strategy: the release stores it, and every later `fly secrets set` would use it.
 update_next() {
     local machine state states='' flags
+    skip_lost_machines
+    [ -n "$pending" ] || return 0
     for machine in $pending; do
         states="$states$(condition "$machine") $machine"$'\n'
     done
@@ -501,7 +533,7 @@ update_next() {
         [ "$state" != up ] || refusal=$(can_risk_another 2>&1) || return
         say "updating machine $machine, which is $state"
         flags=(--image "$image" --update-only --only-machines "$machine")
-        [ "$state" != down ] || flags+=(--strategy immediate)
+        [ "$state" != down ] || flags+=(--detach)
         if deploy "${flags[@]}"; then
             updated="$updated $machine"
         else
@@ -512,6 +544,12 @@ update_next() {
         return 0
     done
     return 1
+}
+
+# Prints the command that updates all of $pending without waiting for the checks.
+forced_update() {
+    printf '(cd %q && fly deploy --app %s --primary-region %s --image %q --only-machines %s --update-only --detach)' \
+        "$root" "$app" "${regions%%,*}" "$image" "${pending//$'\n'/,}"
 }
 
 # A plain `fly deploy` restarts every machine, however many others are down.
@@ -533,7 +571,7 @@ roll_out() {
             fit_backup
             [ $SECONDS -lt $deadline ] ||
                 fail "gave up after $wait_s s: $refusal"$'\n'"These machines were not updated: ${pending//$'\n'/ }." \
-                    "Repair the others first, or accept an outage with 'fly deploy --app $app --strategy immediate'"
+                    "Repair the others first, or accept an outage with:"$'\n'"  $(forced_update)"
             sleep 3
         done
     done
@@ -609,6 +647,7 @@ if [ -n "$machines" ]; then
     machines=$(list machine id)
 fi
 [ -z "$bucket" ] || set_up_backup
+[ -z "$monitor_url" ] || stage_secrets "MONITOR_URL=$monitor_url"
 not_updated=''
 if [ "$(count "$machines")" -ge 3 ]; then
     roll_out "$machines"
@@ -621,11 +660,13 @@ if [ -n "$bucket" ] || has BACKUP_URL "$secrets"; then
     wait_for "No machine responds, so $key_file lacks settings that a restore needs" save_backup_settings
 fi
 [ -z "$bucket" ] || advise_on_bucket
-[ -z "$not_updated" ] || fail "these machines are down and could not be updated:$not_updated"
+[ -z "$not_updated" ] || fail "these machines are down or on a lost host, and could not be updated:$not_updated"
 machines=$(list machine id)
 # shellcheck disable=SC2086 # a list of IDs
 verify $machines
 
 say "$app is running: a put on one machine was read on all the others"
 ! grep -qsE 'CLUSTER_KEY|BACKUP_URL' "$key_file" || say "keep a copy of $key_file, which clients and restores need"
+[ -n "$monitor_url" ] || has MONITOR_URL "$secrets" ||
+    say "Fly.io sends no alerts; to hear of a lost machine or a failing backup, pass --monitor URL"
 say "see the cluster with: fly ssh console --app $app -C 'phalanx status -all'"

@@ -19,7 +19,7 @@ def a_grown_app_keeps_its_sizes_and_regions(story):
     fly = Fly(story)
     fly.script()
     fly.app.secrets |= BACKUP
-    fly.expect_sizes(DEFAULT, 1)
+    fly.expect_sizes(DEFAULT, 3)
     for machine in fly.app.machines:
         machine.guest, machine.volume.size_gb = GROWN, 10
     expect(fly.run(["deploy"], "", fly.root, "old")[0] == 0)
@@ -48,14 +48,26 @@ def a_grown_app_keeps_its_sizes_and_regions(story):
 
 
 @test
+def an_app_with_smaller_volumes_than_the_default_keeps_them(story):
+    fly = Fly(story)
+    fly.script()
+    fly.saved_file.unlink()
+    for volume in fly.app.volumes:
+        volume.size_gb = 1
+    fly.app.volumes.remove(fly.app.machines.pop().volume)
+    fly.script()
+    fly.expect_sizes(DEFAULT, 1)
+
+
+@test
 def a_restore_extends_volumes_that_are_too_small(story):
     fly = Fly(story)
     fly.saved_file.parent.mkdir()
     fly.saved_file.write_text("CLUSTER=old\n" + "".join(f"export {name}={value}\n" for name, value in BACKUP.items()))
     fly.lose_app("new")
-    fly.state_gb = 3.9
+    fly.state_gb = 5.9
     expect("extending volume" in fly.script("--restore", fly.saved_file))
-    fly.expect_sizes(DEFAULT, 8)
+    fly.expect_sizes(DEFAULT, 12)
 
 
 @test

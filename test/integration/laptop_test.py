@@ -33,7 +33,7 @@ esac
 case $* in
     deploy*--only-machines*)
         ! grep -qsx "${11}" lost_hosts && echo "$8" >"image-${11}" &&
-            case $8 in exits | crashes | isolates) [ "${13}" = immediate ] ;; esac ;;
+            case $8 in exits | crashes | isolates) [ "${12}" = --detach ] ;; esac ;;
     "secrets list"*) json name <secrets ;;
     "secrets import"*) cat >>secrets ;;
     "storage create"*) printf 'AWS_ACCESS_KEY_ID=tid\nAWS_SECRET_ACCESS_KEY=a+b$c\n' >>secrets ;;
@@ -89,7 +89,7 @@ class Laptop:
 
 
 def deploy_update_and_restore(laptop):
-    expect("Multi-region" in laptop.succeed("app", "--backup", "bucket"))
+    expect("Multi-region" in laptop.succeed("app", "--backup", "bucket", "--monitor", "https://a.example:443/b?c=d&e"))
     saved = laptop.home / ".config/phalanx/app.env"
     expect(saved.stat().st_mode & 0o077 == 0)
 
