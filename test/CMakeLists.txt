@@ -46,6 +46,9 @@ function(phalanx_c_tests kind)
     if(NOT kind STREQUAL unit)
       set(module raft)
     endif()
+    if(module STREQUAL cli)
+      target_link_libraries(${target} PRIVATE phalanx_served)
+    endif()
     phalanx_link_rooms(${target} ${module} ground)
     # The wire is tested where it is spoken: against the generated code too.
     target_link_libraries(${target} PRIVATE
@@ -61,6 +64,9 @@ endfunction()
 add_subdirectory(bench)
 
 phalanx_test_support(test_support support/*.c)
+# It includes the CLI's headers, so in unit/support a change to those would relink every unit test.
+phalanx_test_support(served unit/cli/served.c)
+target_link_libraries(phalanx_served PUBLIC phalanx_unit_support phalanx_test_support)
 foreach(kind unit paper script sim fault mesh)
   phalanx_c_tests(${kind})
 endforeach()

@@ -4,7 +4,7 @@
 #include "phalanx/exit.h"
 #include "phalanx/keys/job.h"
 #include "support/assertions.h"
-#include "support/served.h"
+#include "cli/served.h"
 
 #include <setjmp.h>
 #include <signal.h>

@@ -3,7 +3,7 @@
 #include "phalanx/exit.h"
 #include "support/arrays.h"
 #include "support/assertions.h"
-#include "support/served.h"
+#include "cli/served.h"
 
 #include <glob.h>
 #include <setjmp.h>

@@ -1,4 +1,4 @@
-#include "support/served.h"
+#include "cli/served.h"
 
 #include "os/clock.h"
 #include "phalanx/commands.h"
