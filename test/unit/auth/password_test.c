@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/container.h"
+#include "support/await.h"
 
 #include <semaphore.h>
 #include <string.h>
@@ -35,8 +36,7 @@ static void prepare(struct work *work, const char *text) {
 }
 
 static void wait_for(struct work *work) {
-    while (sem_wait(&work->done) != 0)
-        continue;
+    AWAIT(sem_trywait(&work->done) == 0);
     sem_destroy(&work->done);
 }
 
@@ -171,8 +171,7 @@ static void a_flood_from_one_peer_leaves_room_for_others(void **state) {
     sem_init(&gate.is_reached, 0, 0);
     sem_init(&gate.is_open, 0, 0);
     assert_int_equal(auth_password_post(auth, &gate.password), STATUS_OK);
-    while (sem_wait(&gate.is_reached) != 0)
-        continue;
+    AWAIT(sem_trywait(&gate.is_reached) == 0);
     for (size_t i = 0; i < AUTH_WAITING_MAX; i++) {
         works[i].password =
             (struct auth_password){.is_comparison = true, .peer = "a", .hash = "not a hash"};

@@ -12,6 +12,7 @@
 #include "rpc/client/client.h"
 #include "rpc/server/server.h"
 #include "rpc/services.h"
+#include "support/await.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -64,8 +65,7 @@ static void leader_holds(void) {
 
 static void wait_until_held(void) {
     pthread_mutex_lock(&leader.lock);
-    while (!leader.held)
-        pthread_cond_wait(&leader.changed, &leader.lock);
+    AWAIT_LOCKED(leader.held, &leader.changed, &leader.lock);
     pthread_mutex_unlock(&leader.lock);
 }
 

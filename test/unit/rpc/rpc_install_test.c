@@ -10,6 +10,7 @@
 #include "rpc/peer/service.h"
 #include "rpc/rpc.h"
 #include "rpc/services.h"
+#include "support/await.h"
 #include "support/listener.h"
 #include "support/raw_call.h"
 
@@ -125,15 +126,13 @@ static void on_install(void *context, struct rpc_incoming *incoming,
 
 static void wait_for_done(size_t count) {
     pthread_mutex_lock(&receiver.lock);
-    while (receiver.done_count < count)
-        pthread_cond_wait(&receiver.changed, &receiver.lock);
+    AWAIT_LOCKED(receiver.done_count >= count, &receiver.changed, &receiver.lock);
     pthread_mutex_unlock(&receiver.lock);
 }
 
 static void wait_for_begun(size_t count) {
     pthread_mutex_lock(&receiver.lock);
-    while (receiver.thread_count < count)
-        pthread_cond_wait(&receiver.changed, &receiver.lock);
+    AWAIT_LOCKED(receiver.thread_count >= count, &receiver.changed, &receiver.lock);
     pthread_mutex_unlock(&receiver.lock);
 }
 

@@ -14,6 +14,7 @@
 #include "rpc/server/call.h"
 #include "rpc/server/server.h"
 #include "rpc/services.h"
+#include "support/await.h"
 #include "support/raw_call.h"
 
 #include <netinet/in.h>
@@ -141,8 +142,7 @@ static bool users_were_zero(void) {
 
 static void wait_until_held(size_t count) {
     pthread_mutex_lock(&holder.lock);
-    while (holder.count < count)
-        pthread_cond_wait(&holder.changed, &holder.lock);
+    AWAIT_LOCKED(holder.count >= count, &holder.changed, &holder.lock);
     pthread_mutex_unlock(&holder.lock);
 }
 
@@ -156,8 +156,7 @@ static void take_stream(void *context, struct rpc_stream *stream) {
 
 static struct rpc_stream *wait_for_stream(void) {
     pthread_mutex_lock(&holder.lock);
-    while (holder.stream == NULL)
-        pthread_cond_wait(&holder.changed, &holder.lock);
+    AWAIT_LOCKED(holder.stream != NULL, &holder.changed, &holder.lock);
     struct rpc_stream *stream = holder.stream;
     holder.stream = NULL;
     pthread_mutex_unlock(&holder.lock);
@@ -654,8 +653,7 @@ static void a_drained_server_finishes_what_it_has_and_takes_nothing_new(void **s
 static void a_drained_server_tells_clients_of_etcd_that_it_stops(void **state) {
     (void)state;
     struct raw_stream *open = raw_stream_open(client, "/etcdserverpb.Lease/LeaseKeepAlive");
-    while (atomic_load(&server->streams) == 0)
-        usleep(1000);
+    AWAIT(atomic_load(&server->streams) > 0);
     rpc_server_drain(server);
     struct raw_stream *streams[] = {open, raw_stream_open(client, "/etcdserverpb.Watch/Watch")};
     for (size_t i = 0; i < 2; i++) {

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "rpc/server/stream.h"
+#include "support/await.h"
 #include "support/raw_call.h"
 
 #include <pthread.h>
@@ -41,8 +42,7 @@ static void count(size_t *counter) {
 
 static void wait_until(const size_t *counter, size_t value) {
     pthread_mutex_lock(&seen.lock);
-    while (*counter < value)
-        pthread_cond_wait(&seen.changed, &seen.lock);
+    AWAIT_LOCKED(*counter >= value, &seen.changed, &seen.lock);
     pthread_mutex_unlock(&seen.lock);
 }
 

@@ -11,6 +11,7 @@
 #include "auth/auth.h"
 #include "rpc/server/server.h"
 #include "rpc/services.h"
+#include "support/await.h"
 #include "support/raw_call.h"
 
 #include <pthread.h>
@@ -88,8 +89,7 @@ static void on_over(struct watch_client *client) {
 
 static void wait_until(const size_t *counter, size_t value) {
     pthread_mutex_lock(&state.lock);
-    while (*counter < value)
-        pthread_cond_wait(&state.changed, &state.lock);
+    AWAIT_LOCKED(*counter >= value, &state.changed, &state.lock);
     pthread_mutex_unlock(&state.lock);
 }
 
@@ -111,8 +111,7 @@ static void hold_next(void) {
 
 static struct rpc_call *wait_for_held(void) {
     pthread_mutex_lock(&state.lock);
-    while (state.held == NULL)
-        pthread_cond_wait(&state.changed, &state.lock);
+    AWAIT_LOCKED(state.held != NULL, &state.changed, &state.lock);
     struct rpc_call *held = state.held;
     pthread_mutex_unlock(&state.lock);
     return held;

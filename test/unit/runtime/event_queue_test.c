@@ -3,6 +3,7 @@
 #include "runtime/event_queue.h"
 
 #include "runtime/callback.h"
+#include "support/await.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -66,8 +67,7 @@ static enum event_queue_loop loop_state(void) {
 }
 
 static void wait_until_asleep(void) {
-    while (loop_state() != EVENT_QUEUE_ASLEEP)
-        usleep(100);
+    AWAIT(loop_state() == EVENT_QUEUE_ASLEEP);
 }
 
 static void wait_until_taken(size_t count) {

@@ -2,6 +2,7 @@
 #include "runtime/log_writer.h"
 
 #include "base/container.h"
+#include "support/await.h"
 #include "support/log_fixture.h"
 
 #include <semaphore.h>
@@ -164,7 +165,7 @@ static void a_batch_does_not_wait_for_a_job_behind_it(void **state) {
     hold(&first);
     hold(&second);
     hand_over(&d, &first);
-    assert_int_equal(sem_wait(&first.has_begun), 0);
+    AWAIT(sem_trywait(&first.has_begun) == 0);
     fill(&b, 1);
     log_writer_submit(d.writer, &b.replica);
     hand_over(&d, &second);

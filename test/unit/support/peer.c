@@ -213,13 +213,6 @@ void peer_let_go(struct peer *peer) {
     pthread_mutex_unlock(&peer->lock);
 }
 
-struct timespec peer_limit(void) {
-    struct timespec until;
-    CHECK(clock_gettime(CLOCK_REALTIME, &until) == 0);
-    until.tv_sec += 120;
-    return until;
-}
-
 struct peer_link *peer_link(struct peer *peer, size_t index) {
     PEER_WAIT(peer, peer->up_count > index);
     return peer->links[index];

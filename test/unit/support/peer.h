@@ -4,6 +4,7 @@
 #define PHALANX_TEST_PEER_H
 
 #include "rpc/nodes.h"
+#include "support/await.h"
 
 #include <pthread.h>
 
@@ -58,13 +59,10 @@ void peer_let_go(struct peer *peer);
 /* Wait until `condition` holds, which is looked at under the lock whenever something came. */
 #define PEER_WAIT(peer, condition) \
     do { \
-        struct timespec until = peer_limit(); \
         pthread_mutex_lock(&(peer)->lock); \
-        while (!(condition)) \
-            assert_int_equal(pthread_cond_timedwait(&(peer)->changed, &(peer)->lock, &until), 0); \
+        AWAIT_LOCKED(condition, &(peer)->changed, &(peer)->lock); \
         pthread_mutex_unlock(&(peer)->lock); \
     } while (0)
-struct timespec peer_limit(void);
 
 /* The how manieth that came up, once it has. */
 struct peer_link *peer_link(struct peer *peer, size_t index);
