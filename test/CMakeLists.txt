@@ -39,6 +39,7 @@ function(phalanx_c_tests kind)
       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/test/${kind} OUTPUT_NAME ${name})
     phalanx_include(${target} PRIVATE src cmd test test/${kind})
     target_link_libraries(${target} PRIVATE
+      case_filter
       $<TARGET_NAME_IF_EXISTS:phalanx_${kind}>
       $<TARGET_NAME_IF_EXISTS:phalanx_${kind}_support>
       $<TARGET_NAME_IF_EXISTS:phalanx_test_support>)
@@ -63,6 +64,12 @@ endfunction()
 
 add_subdirectory(bench)
 
+# An object, because no test refers to it, and the linker would leave it in a library.
+add_library(case_filter_object OBJECT support/program/filter.c)
+target_link_libraries(case_filter_object PRIVATE cmocka phalanx_flags)
+add_library(case_filter INTERFACE)
+target_link_libraries(case_filter INTERFACE $<TARGET_OBJECTS:case_filter_object>)
+
 phalanx_test_support(test_support support/*.c)
 # It includes the CLI's headers, so in unit/support a change to those would relink every unit test.
 phalanx_test_support(served unit/cli/served.c)
@@ -84,7 +91,8 @@ add_subdirectory(foreign/robustness EXCLUDE_FROM_ALL)
 add_custom_target(c-tests)
 add_dependencies(c-tests unit-tests paper-tests script-tests mesh-tests)
 add_custom_target(check-programs)
-add_dependencies(check-programs c-tests phalanx-server phalanx phalanx-sim bootstrap-sim gossip-sim)
+add_dependencies(check-programs c-tests phalanx-server phalanx phalanx-sim bootstrap-sim gossip-sim
+  phalanx-history phalanx-load phalanx-mesh) # the last line is for real-process tests that are run by hand
 foreach(simulator phalanx bootstrap gossip)
   phalanx_test(check/${simulator}-sim check ${simulator}-sim --seeds 1001..1005)
 endforeach()

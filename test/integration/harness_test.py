@@ -3,6 +3,7 @@
 
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import textwrap
@@ -32,16 +33,24 @@ main()
 """
 
 
-def run_case(body, is_ci=False):
+def scratch(story):
+    """For the folders of the inner tests. It is deep enough that the crashes in their logs do not fail this test."""
+    folder = story.directory / "tests/that/fail"
+    folder.mkdir(parents=True, exist_ok=True)
+    return folder
+
+
+def run_case(story, body, is_ci=False):
     """Runs a script with this test. Returns its exit status and the test's result line."""
+    environment = {**os.environ, "CI": str(is_ci).lower(), "TMPDIR": str(scratch(story))}
     done = subprocess.run([sys.executable, "-c", SCRIPT.format(body=textwrap.indent(body, "    "))],
-                          cwd=pathlib.Path(__file__).parent, env={**os.environ, "CI": str(is_ci).lower()},
+                          cwd=pathlib.Path(__file__).parent, env=environment,
                           capture_output=True, text=True, check=False)
-    return done.returncode, next(line for line in done.stdout.splitlines() if " subject" in line)
+    return done.returncode, next(line for line in done.stdout.splitlines() if re.match(r"\w+ subject", line))
 
 
 @test
-def an_unplanned_exit_fails_the_test(_story):
+def an_unplanned_exit_fails_the_test(story):
     for body, reason in (
             ("signalled_server(story, signal.SIGSEGV)", "the server of"),
             ("signalled_server(story, signal.SIGABRT).exit_status()", "died of SIGABRT"),
@@ -50,14 +59,15 @@ def an_unplanned_exit_fails_the_test(_story):
             ("signalled_server(story, signal.SIGTERM).terminate()", "exited with status 0"),
             ("(story.directory / 'a.log').write_text('x.c:1: CHECK failed: y')", "a.log: CHECK failed"),
             ("story.at_end(lambda: 1 / 0)", "the cleanup raised")):
-        status, line = run_case(body)
+        status, line = run_case(story, body)
         expect(status == 1 and line.startswith("FAILED") and reason in line, body, status, line)
 
 
 @test
 def tests_that_run_together_end_with_the_worst_status(story):
     script = story.directory / "script.py"
-    environment = {**os.environ, "CI": "false", "PHALANX_JOBS": "2", "PYTHONPATH": str(pathlib.Path(__file__).parent)}
+    environment = {**os.environ, "CI": "false", "PHALANX_JOBS": "2", "PYTHONPATH": str(pathlib.Path(__file__).parent),
+                   "TMPDIR": str(scratch(story))}
     for body, status, outcome in (("pass", 0, "ok"), ("raise Skip('why')", 77, "skipped"), ("1 / 0", 1, "FAILED"),
                                   ("os.kill(os.getpid(), signal.SIGKILL)", 1, "FAILED")):
         script.write_text(SCRIPT.format(body="    " + body))
@@ -66,16 +76,26 @@ def tests_that_run_together_end_with_the_worst_status(story):
 
 
 @test
-def a_planned_exit_passes(_story):
-    status, line = run_case("server = signalled_server(story, signal.SIGKILL)\n"
-                            "server.exit_status(), server.start().kill(), server.start().terminate(), server.start()")
+def a_planned_exit_passes(story):
+    status, line = run_case(story, "server = signalled_server(story, signal.SIGKILL)\n"
+                                   "server.exit_status(), server.start().kill()\n"
+                                   "server.start().terminate(), server.start()")
     expect(status == 0 and line.startswith("ok"), status, line)
 
 
 @test
-def a_script_with_a_skipped_test_does_not_pass(_story):
-    expect(run_case("raise Skip('no root')")[0] == 77)
-    expect(run_case("raise Skip('no root')", is_ci=True)[0] == 1)
+def only_a_failed_test_keeps_its_logs_and_data(story):
+    run_case(story, "story.server().start()")
+    expect(not list(scratch(story).iterdir()))
+    run_case(story, "story.server().start(), 1 / 0")
+    (kept,) = scratch(story).iterdir()
+    expect(list(kept.glob("*.log")) and list(kept.glob("data-1/*")), list(kept.iterdir()))
+
+
+@test
+def a_script_with_a_skipped_test_does_not_pass(story):
+    expect(run_case(story, "raise Skip('no root')")[0] == 77)
+    expect(run_case(story, "raise Skip('no root')", is_ci=True)[0] == 1)
 
 
 @test

@@ -6,7 +6,7 @@ import sys
 import tempfile
 import unittest
 
-SERVER = os.environ.get("PHALANX_SERVER", "build/bin/phalanx-server")
+from support.story import SERVER
 
 KEY = "00112233445566778899aabbccddeeff" * 2
 

@@ -17,8 +17,9 @@
 
 `main()` runs the tests of the script, or those named as arguments. Each gets a `Story`, which ends
 every process it started and unmounts what it mounted, also when the test fails; a failure shows
-the end of the servers' logs. Chance comes from `story.random` only: the seed is printed with the
-command that replays it (PHALANX_SEED). `story.rounds(n)` is n, or PHALANX_ROUNDS for the long run.
+the end of the servers' logs, and keeps `story.directory`. Chance comes from `story.random` only: the
+seed is printed with the command that replays it (PHALANX_SEED). `story.rounds(n)` is n, or
+PHALANX_ROUNDS for the long run.
 
     story.server(NAME=value, ...)  not yet started; settings as in its environment
     server.start(), .kill(), .terminate(), .exit_status(), .log(), .address, .http(path)
@@ -36,8 +37,9 @@ A server's exit fails the test, unless the test caused it with kill() or termina
 with exit_status(). A crash always does, unless the test sets `story.plans_crash` or, for a crash on
 files that it corrupts, `story.plans_corruption`.
 
-PHALANX_SERVER and PHALANX_CLI name the binaries; the default is build/bin. Start servers from the
-script's main thread: they die with it. Everything listens on loopback.
+PHALANX_SERVER and PHALANX_CLI name the binaries; the default is build/bin or build/check/bin, whichever
+was built last. Start servers from the script's main thread: they die with it. Everything listens on
+loopback.
 """
 
 from support.story import NotApplicable, Skip, Story, expect, main, test

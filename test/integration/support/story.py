@@ -19,8 +19,17 @@ from support import exits, ssl_errors
 from support.jobs import run_together
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-SERVER = os.environ.get("PHALANX_SERVER", str(ROOT / "build/bin/phalanx-server"))
-CLI = os.environ.get("PHALANX_CLI", str(ROOT / "build/bin/phalanx"))
+
+
+def _built_last():
+    """The programs of `make programs` or of `make check`, whichever ran last. Each build writes Ninja's log."""
+    logs = [log for log in (ROOT / "build/.ninja_log", ROOT / "build/check/.ninja_log")
+            if log.exists() and (log.parent / "bin/phalanx-server").exists()]
+    return max(logs, key=lambda log: log.stat().st_mtime).parent / "bin" if logs else ROOT / "build/bin"
+
+
+SERVER = os.environ.get("PHALANX_SERVER") or str(_built_last() / "phalanx-server")
+CLI = os.environ.get("PHALANX_CLI") or str(_built_last() / "phalanx")
 
 # Debian installs servers such as haproxy there, but has it only in root's PATH.
 os.environ["PATH"] = os.environ.get("PATH", os.defpath) + ":/usr/sbin"
@@ -282,6 +291,7 @@ def _outcome(function, story):
 def run(function, seed):
     """Tells how it ended, in a line that begins with ok, not applicable, skipped or FAILED."""
     story = Story(function.__name__, seed)
+    outcome = ""
     try:
         try:
             outcome = _outcome(function, story)
@@ -289,9 +299,14 @@ def run(function, seed):
             problems = story.end()
         if problems and not outcome.startswith("FAILED"):
             story.print_logs()
-        return f"FAILED {story.name}: {'; '.join(problems)}" if problems else outcome
+        if problems:
+            outcome = f"FAILED {story.name}: {'; '.join(problems)}"
+        return outcome
     finally:
-        shutil.rmtree(story.directory, ignore_errors=True)
+        if outcome.startswith("FAILED"):
+            story.say("kept its logs and data in", story.directory)
+        else:
+            shutil.rmtree(story.directory, ignore_errors=True)
 
 
 def _run_and_record(function, seed):
@@ -317,7 +332,7 @@ def main():
     if (jobs := min(int(os.environ.get("PHALANX_JOBS") or 1), len(chosen))) > 1:
         statuses = set(run_together([function.__name__ for function in chosen], seed, jobs))
         sys.exit(1 if statuses - {0, SKIPPED} else max(statuses))
-    print(f"replay: PHALANX_SEED={seed} python3 {' '.join(sys.argv)}", flush=True)
+    print(f"replay: PHALANX_SEED={seed} python3 {' '.join(sys.argv)}\nserver: {SERVER}", flush=True)
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job ignores it
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     signal.signal(signal.SIGALRM, _out_of_time)

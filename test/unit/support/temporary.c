@@ -15,26 +15,49 @@
 
 #include <cmocka.h>
 
-int temporary_setup(void **state) {
-    struct temporary *t = calloc(1, sizeof *t);
-    const char *base = getenv("TMPDIR");
-    assert_non_null(t);
-    (void)snprintf(t->path, sizeof t->path, "%s/phalanx-test-XXXXXX", base ? base : "/tmp");
-    assert_non_null(mkdtemp(t->path));
-    *state = t;
-    return 0;
-}
+/* The folder of this program, with one folder for each case. cmocka does not tell a teardown
+ * whether its case has failed, so all of them stay until the exit status is known. */
+static char root[TEMPORARY_PATH_BYTES / 2];
+static pid_t owner; /* a fork that exits must not remove the folder */
 
 static int remove_one(const char *path, const struct stat *info, int kind, struct FTW *walk) {
     (void)info, (void)kind, (void)walk;
     return remove(path);
 }
 
+static void remove_unless_failed(int status, void *context) {
+    (void)context;
+    if (getpid() == owner && (status == 0 || status == 77))
+        (void)nftw(root, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    else if (getpid() == owner)
+        (void)fprintf(stderr, "kept the data of all cases in %s\n", root);
+}
+
+static void create_root(void) {
+    const char *base = getenv("TMPDIR");
+    (void)snprintf(root, sizeof root, "%s/phalanx-test-XXXXXX", base ? base : "/tmp");
+    assert_non_null(mkdtemp(root));
+    owner = getpid();
+    assert_int_equal(on_exit(remove_unless_failed, NULL), 0);
+}
+
+int temporary_setup(void **state) {
+    static unsigned count;
+    struct temporary *t = calloc(1, sizeof *t);
+    assert_non_null(t);
+    if (count == 0)
+        create_root();
+    (void)snprintf(t->path, sizeof t->path, "%s/%u", root, ++count);
+    assert_int_equal(mkdir(t->path, 0700), 0);
+    print_message("[   DATA   ] %s\n", t->path);
+    *state = t;
+    return 0;
+}
+
 int temporary_teardown(void **state) {
     struct temporary *t = *state;
     if (t->is_mounted)
         (void)umount2(t->path, MNT_DETACH);
-    (void)nftw(t->path, remove_one, 16, FTW_DEPTH | FTW_PHYS);
     free(t);
     return 0;
 }

@@ -13,7 +13,8 @@ struct temporary {
     bool is_mounted; /* a small filesystem of its own */
 };
 
-/* cmocka setup and teardown: an empty folder in `*state`, removed with all that is in it. */
+/* cmocka setup and teardown: an empty folder in `*state`. It is removed when the program exits,
+ * unless a case has failed. */
 int temporary_setup(void **state);
 int temporary_teardown(void **state);
 
