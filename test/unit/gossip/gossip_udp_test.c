@@ -1,6 +1,8 @@
 /* Gossip's socket, over this host's loopback. */
 #include "gossip/udp.h"
 
+#include "support/await.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +12,6 @@
 #include <netinet/in.h>
 #include <semaphore.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #define FIRST_PORT 21000
@@ -56,10 +57,7 @@ static struct gossip_address address_of(const char *ip, const struct receiver *r
 }
 
 static void wait_for_one(struct receiver *r) {
-    struct timespec end;
-    clock_gettime(CLOCK_REALTIME, &end);
-    end.tv_sec += 20;
-    assert_int_equal(sem_timedwait(&r->arrived, &end), 0);
+    AWAIT(sem_trywait(&r->arrived) == 0);
 }
 
 static void send_and_compare(struct receiver *from, struct receiver *to, const char *ip,
@@ -75,9 +73,34 @@ static void send_and_compare(struct receiver *from, struct receiver *to, const c
     assert_true(gossip_address_equal(&to->from, &here));
 }
 
+static void the_wildcard_address_takes_ipv4(void **state) {
+    struct receiver a, b;
+    (void)state;
+    start(&a, "::");
+    start(&b, "::");
+    assert_int_not_equal(udp_port(a.udp), udp_port(b.udp)); /* the next free one */
+    send_and_compare(&a, &b, "127.0.0.1", UDP_BYTES_MAX);
+    send_and_compare(&b, &a, "127.0.0.1", 0);
+    stop(&a);
+    stop(&b);
+}
+
+/* Asks the kernel, so that a fault in udp.c cannot turn into a skip. */
+static bool has_ipv6_loopback(void) {
+    struct sockaddr_in6 name = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+    int fd = socket(AF_INET6, SOCK_DGRAM, 0);
+    if (fd < 0)
+        return false;
+    bool is_bound = bind(fd, (struct sockaddr *)&name, sizeof name) == 0;
+    close(fd);
+    return is_bound;
+}
+
 static void both_families_go_through_one_socket(void **state) {
     struct receiver a, b;
     (void)state;
+    if (!has_ipv6_loopback())
+        skip();
     start(&a, "::");
     start(&b, "::");
     assert_int_not_equal(udp_port(a.udp), udp_port(b.udp)); /* the next free one */
@@ -164,6 +187,7 @@ static void addresses_are_read_and_printed(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_wildcard_address_takes_ipv4),
         cmocka_unit_test(both_families_go_through_one_socket),
         cmocka_unit_test(an_ipv4_address_is_bound_too),
         cmocka_unit_test(a_taken_port_is_told),
