@@ -1,10 +1,10 @@
 /* `lock`, `elect` and `register`: a job runs only while it may, and leaves nothing behind. The
  * server numbers the CLI's leases from 1. */
+#include "cli/served.h"
 #include "cli/shared_clock.h"
 #include "phalanx/exit.h"
 #include "phalanx/keys/job.h"
 #include "support/assertions.h"
-#include "cli/served.h"
 
 #include <setjmp.h>
 #include <signal.h>
@@ -21,11 +21,13 @@
 static struct backed_up *const cluster = &backup.clusters[0];
 
 static void await_output(const char *text) {
-    SERVE_UNTIL(served_has_printed(text));
+    while (!served_has_printed(text))
+        served_poll(text);
 }
 
 static void await_keys(const char *keys) {
-    SERVE_UNTIL(strcmp(served_keys(), keys) == 0);
+    while (strcmp(served_keys(), keys) != 0)
+        served_poll(keys);
 }
 
 /* The first renewal may have been sent before the call, and the third shows that the second has
@@ -270,7 +272,8 @@ static void outlast_timeout(enum kv_operation operation, const char *output) {
     *shared_now_ms += 60000;
     await_output(output);
     served.is_unavailable = false;
-    for (count = served.counts[operation]; served.counts[operation] == count; served_poll())
+    for (count = served.counts[operation]; served.counts[operation] == count;
+         served_poll("a retry"))
         *shared_now_ms += 5; /* a retry may have failed already, and back off */
 }
 
@@ -321,7 +324,7 @@ static void a_registration_replaces_a_predecessor_and_spares_a_successor(void **
     assert_string_equal(served_keys(), "k=new");
     backed_up_put(cluster, "k", NULL);
     await_keys("k=own");
-    for (; !served_has_printed("k: registered"); served_poll())
+    for (; !served_has_printed("k: registered"); served_poll("k: registered"))
         *shared_now_ms += 50;
     backed_up_put(cluster, "k", "new");
     expect_still_running();
@@ -348,6 +351,7 @@ static void a_service_is_registered_only_while_its_check_passes(void **state) {
     assert_int_equal(fclose(file), 0);
     start_job("register k v -check true<$TMPDIR/check", SERVICE);
     await_keys("k=v");
+    SERVE_UNTIL(served.watch_count == 1); /* an earlier delete would be repaired without a check */
     assert_int_equal(unlink(check), 0);
     backed_up_write(cluster,
                     (struct kv_request){KV_DELETE, .key = bytes_of_text("k")}); /* ends its wait */

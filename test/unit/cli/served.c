@@ -278,10 +278,11 @@ void served_type(const char *text) {
     assert_int_equal(write(input, text, strlen(text)), strlen(text));
 }
 
-void served_poll(void) {
+void served_poll(const char *awaited) {
     size_t len = strlen(served.output);
     if (output < 0 || clock_us() > started_at_us + PATIENCE_US)
-        fail_msg("the CLI has exited or hangs, after this output:\n%s", served.output);
+        fail_msg("the CLI %s while the test waits for: %s\nIts output:\n%s",
+                 output < 0 ? "has exited" : "hangs", awaited, served.output);
     for (enum watch_reader reader = 0; reader < WATCH_READERS; reader++)
         finish_read(reader);
     pthread_mutex_unlock(&turn);
@@ -297,7 +298,8 @@ bool served_has_printed(const char *text) {
 
 int served_finish(void) {
     int status;
-    SERVE_UNTIL(output < 0);
+    while (output >= 0)
+        served_poll("its exit");
     assert_int_equal(waitpid(served.cli, &status, 0), served.cli);
     served.cli = 0;
     close_pipe(&input);

@@ -34,11 +34,12 @@ void served_start(const char *command, const char *script);
 /* Writes to the stdin of the CLI and its job. */
 void served_type(const char *text);
 
-/* Serves for a moment. Fails the test if the CLI has run for too long. */
-void served_poll(void);
+/* Serves for a moment. If the CLI has exited or has run for too long, the test fails and names what
+ * it has `awaited`. */
+void served_poll(const char *awaited);
 #define SERVE_UNTIL(condition) \
     while (!(condition)) \
-    served_poll()
+    served_poll(#condition)
 bool served_has_printed(const char *text);
 
 /* Waits until the CLI and all processes with its stdout have exited. Returns its status as a shell
