@@ -272,8 +272,10 @@ def expect_others_to_pass(server, slow, reads, waiting, name):
 
 @test
 def writes_that_wait_for_slow_readers_let_other_requests_pass(story):
+    """The gate holds 195 of these writes, so more would block the other requests if they stayed there. The class
+    waiting_requests holds 236, because it counts each twice. Beyond that, a write may be refused."""
     server, slow, reads = with_slow_readers(story, 1, 44, "lists")
-    expect_others_to_pass(server, slow, reads, begin_writes(server, 250, 6), "lists")
+    expect_others_to_pass(server, slow, reads, begin_writes(server, 210, 6), "lists")
 
 
 @test
