@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """`phalanx defrag` shrinks the members' state files, one member at a time."""
 import json
+from concurrent.futures import ThreadPoolExecutor
 
+import grpc
 from support import bulk, expect, main, test
 from support.cluster import STEADY
 from support.overwrites import copies, flushed_status
-from support.shell import Shell
+from support.shell import ERROR, UNKNOWN, Shell
 
 
 @test
@@ -37,6 +39,39 @@ def takes_names_and_reports_a_member_that_is_down(story):
     result = story.cli("defrag", "-addr", leader.address)
     expect(result.status == 4 and first.name in result.err and "was skipped" in result.err, result)
     expect([copies(node) for node in (leader, first, second)] == [1, 0, 2])
+
+
+class FailingTunnel(grpc.GenericRpcHandler):
+    """Forwards calls to a node, but ends each defragmentation with the status `code`."""
+
+    def __init__(self, story, node):
+        self.code = None
+        self.channel = node.client().channel
+        server = grpc.server(ThreadPoolExecutor(2), [self])
+        self.address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+        server.start()
+        story.at_end(lambda: server.stop(None))
+
+    def service(self, details):
+        def forward(request, context):
+            if details.method.endswith("/Defragment"):
+                context.abort(self.code, "the tunnel has failed")
+            return self.channel.unary_unary(details.method)(request)
+
+        return grpc.unary_unary_rpc_method_handler(forward)
+
+
+@test
+def starts_no_further_member_while_one_may_still_be_copying(story):
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.leader()
+    tunnel = FailingTunnel(story, leader)
+    for tunnel.code in grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNAVAILABLE:
+        Shell(tunnel.address).fails(UNKNOWN, "defrag", says=[leader.name, "no further member was started"])
+        expect([copies(node) for node in cluster.others(leader)] == [0, 0])
+    tunnel.code = grpc.StatusCode.RESOURCE_EXHAUSTED  # this member has certainly stopped
+    Shell(tunnel.address).fails(ERROR, "defrag", says=[leader.name])
+    expect([copies(node) for node in cluster.others(leader)] == [1, 1])
 
 
 @test

@@ -76,6 +76,20 @@ def a_new_cluster_deletes_nothing_but_a_restored_one_does(story):
     wait_for_files(out, {"z": "2"})
 
 
+@test
+def the_consent_to_follow_another_cluster_counts_once(story):
+    ours, theirs, out = Site(story), Site(story), story.directory / "out"
+    write(ours, "put c/ours 1")
+    write(theirs, "put c/theirs 1")
+    ours.ok(*once(out))
+    for sh, name in (theirs, "theirs"), (ours, "ours"), (theirs, "theirs"):
+        status, _, err = sh(*once(out))
+        expect(status == UNAVAILABLE and name not in files_in(out), status, err)
+        subprocess.run(err.split(b"run: ")[1], shell=True, check=True)
+        sh.ok(*once(out))
+        expect(files_in(out) == {name: "1"})
+
+
 def attributes_of(path):
     info = path.stat()
     return info.st_mode, info.st_uid, info.st_gid, {name: os.getxattr(path, name) for name in os.listxattr(path)}

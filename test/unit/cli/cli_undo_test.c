@@ -1,9 +1,9 @@
 /* `undo` and `history`: which keys are written, which are spared, and how far the search went. The
  * first write of a test has revision 2. */
+#include "cli/served.h"
 #include "phalanx/exit.h"
 #include "support/arrays.h"
 #include "support/assertions.h"
-#include "cli/served.h"
 
 #include <glob.h>
 #include <setjmp.h>
@@ -194,8 +194,7 @@ static void truncated_saved_values_are_refused(void **state) {
     assert_int_equal(spool_count(), 1);
 }
 
-static void more_keys_than_one_transaction_holds_all_return(void **state) {
-    (void)state;
+static void given_1100_deleted_keys(void) {
     static char keys[1100][16];
     static struct kv_op puts[1100];
     for (size_t i = 0; i < sizeof puts / sizeof puts[0]; i++) {
@@ -204,12 +203,33 @@ static void more_keys_than_one_transaction_holds_all_return(void **state) {
     }
     transact(puts, 1100);
     delete_all();
+}
+
+static void more_keys_than_one_transaction_holds_all_return(void **state) {
+    (void)state;
+    given_1100_deleted_keys();
     expect("undo k -revisions 3 -yes", 0, "restored 1100 keys");
     assert_int_equal(applier_meta(cluster->applier)->key_count, 1100);
     assert_int_equal(served.counts[KV_TXN], 2);
     expect("undo k -all-changes -revisions 4-5 -yes", 0, "deleted 1100 keys");
     assert_int_equal(served.counts[KV_TXN], 3);
     assert_string_equal(served_keys(), "");
+}
+
+/* The keys are in different nested lists of the first transaction, and in the second one. */
+static void keys_that_return_meanwhile_are_not_counted_as_restored(void **state) {
+    (void)state;
+    given_1100_deleted_keys();
+    served_start("undo k -revisions 3", NULL);
+    SERVE_UNTIL(served_has_printed("[y/N]"));
+    given("k1=new k300=new k700=new k990=new");
+    served_type("y\n");
+    assert_int_equal(served_finish(), 0);
+    assert_contains(served.output, "restored 1096 keys");
+    assert_contains(served.output, "skipped 4 keys: the key exists again");
+    const char *const lines[] = {"skip\tk1\t", "skip\tk300\t", "skip\tk700\t", "skip\tk990\t"};
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++)
+        assert_contains(served.output, lines[i]);
 }
 
 static void a_transaction_that_is_too_large_is_split_and_reported(void **state) {
@@ -413,6 +433,7 @@ int main(int argc, char **argv) {
         TEST(an_unfinished_undo_continues_after_a_compaction),
         TEST(truncated_saved_values_are_refused),
         TEST(more_keys_than_one_transaction_holds_all_return),
+        TEST(keys_that_return_meanwhile_are_not_counted_as_restored),
         TEST(a_transaction_that_is_too_large_is_split_and_reported),
         TEST(compacted_values_come_from_the_backup),
         TEST(a_gap_in_the_backup_is_never_taken_for_no_change),
