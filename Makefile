@@ -88,7 +88,7 @@ planted: build
 release-programs: build archive
 	scripts/dist/for_tests.sh
 
-MAIN_TARGETS = run cluster build check test test-all verify lint bench install dist clean help-all
+MAIN_TARGETS = run cluster build check test test-all flakes verify lint bench install dist clean help-all
 
 help: ## list the main targets
 	@for target in $(MAIN_TARGETS); do sed -n "s/^\($$target\):.*## /  make \1\t/p" Makefile; done | expand -t 17
@@ -138,6 +138,10 @@ clean: ## remove the build output, but keep the third-party sources
 integration: build ## run the integration tests; AREA=backup selects one of test/integration/areas.cmake
 	scripts/setup.sh suite
 	scripts/test.sh -L integration $(if $(AREA),-L '^$(AREA)$$')
+
+flakes: build ## repeat the changed tests beside busy processes, and print their failure rates; TESTS= and RUNS= select
+	scripts/setup.sh $(if $(filter make-test,$(TESTS)),quick,suite)
+	scripts/flakes.py $(if $(RUNS),--runs $(RUNS)) $(foreach test,$(TESTS),'$(test)')
 
 lint: build ## run the linters and the type checker on files added after 2.1.0
 	scripts/setup.sh lint
