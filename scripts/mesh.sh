@@ -23,6 +23,8 @@
 # The servers' settings may be given in the environment, and those of one region
 # in MESH_DIR/REGION.env, NAME=value a line. Needs root.
 #
+# MESH_SPARE=1 adds Amsterdam. `start ams` starts its node, which joins as a learner.
+#
 # TCP uses CUBIC, whatever the host's default is. MESH_TCP=bbr changes that, and
 # MESH_TCP="lock cubic" keeps programs from selecting BBR.
 set -euo pipefail
@@ -32,7 +34,8 @@ mesh=${MESH:-phalanx}
 directory=$(realpath -m "${MESH_DIR:-./data-mesh}")
 bin=${PHALANX_BIN:-$root/build/bin}
 app=phalanx
-regions=(jnb lhr ord sin fra)
+voters=(jnb lhr ord sin fra)
+regions=("${voters[@]}")
 declare -A address=([jnb]=fdaa::11 [lhr]=fdaa::12 [ord]=fdaa::13 [sin]=fdaa::14 [fra]=fdaa::15
     [ops]=fdaa::3)
 
@@ -47,6 +50,11 @@ lhr fra 14
 ord sin 215
 ord fra 100
 sin fra 160"
+if [ -n "${MESH_SPARE:-}" ]; then
+    regions+=(ams)
+    address[ams]=fdaa::16
+    round_trips+=$'\n'$(printf 'ams %s %s\n' jnb 165 lhr 8 ord 95 sin 165 fra 8)
+fi
 quality="2 0.05 0.05" # jitter in milliseconds, loss and reordering in per cent
 
 # Like Fly's private network.
@@ -262,7 +270,7 @@ up() {
     trap 'down' EXIT
     start_network
     start_dns
-    each_node start "${regions[@]}"
+    each_node start "${voters[@]}"
     trap - EXIT
     echo "mesh: up; PHALANX_ADDR=$(addresses)"
 }

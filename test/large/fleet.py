@@ -13,7 +13,7 @@ from pathlib import Path
 import grpc
 from cgroup import CpuCgroup
 from support.client import CallFailed, insist
-from support.mesh import ADDRESSES, Mesh, region_of
+from support.mesh import ADDRESSES, SPARE, Mesh, region_of
 from support.remote import RemoteNode
 from support.story import CLI, ROOT, SERVER, expect, wait_until
 from support.threads import Threads
@@ -36,7 +36,7 @@ class Writes(Threads):
     """An application in each region, which keeps one connection to its own node."""
 
     def __init__(self, story, mesh):
-        super().__init__(story, range(len(ADDRESSES)))
+        super().__init__(story, range(len(mesh.nodes)))
         self.clients = [node.client() for node in mesh]
         self.acknowledged_at = []
         story.at_end(self.stop)
@@ -58,22 +58,28 @@ class Writes(Threads):
 
 
 class Fleet:
-    """The nodes have whole cores until throttle(). The clients share a cgroup, so that they cannot take the machine."""
+    """The nodes have whole cores until throttle(). The clients share a cgroup, so that they cannot take the machine.
 
-    def __init__(self, story, mirrors, services, cli=CLI, server=SERVER):
+    A spare is a learner in a sixth region. It has clients of its own, and is the next choice of those in London and
+    Frankfurt."""
+
+    def __init__(self, story, mirrors, services, cli=CLI, server=SERVER, has_spare=False):
         self.story, self.cli = story, cli
-        self.machines = {region: self._cgroup(region, ordered("VM_MEMORY_MB"), 100) for region in ADDRESSES}
+        self.regions = [*ADDRESSES, *[SPARE] * has_spare]
+        self.machines = {region: self._cgroup(region, ordered("VM_MEMORY_MB"), 100) for region in self.regions}
         self.hosts = self._cgroup("clients", 8192, 50)
         self.hosts.throttle(1.2)
         self._issue_certificate()
-        self.mesh = Mesh(story, {region: self._settings(region, server) for region in ADDRESSES},
-                         CLUSTER_KEY=CLUSTER_KEY)
+        self.mesh = Mesh(story, {region: self._settings(region, server) for region in self.regions},
+                         has_spare, CLUSTER_KEY=CLUSTER_KEY)
         self.mesh.wait_until_all_follow()
+        if has_spare:
+            self.mesh.add_spare()
         self.push("first")
-        for number, region in zip(range(mirrors), itertools.cycle(ADDRESSES), strict=False):
+        for number, region in zip(range(mirrors), itertools.cycle(self.regions), strict=False):
             name = f"{region}-{number}"
             self.start(region, "mirror", "config/", story.directory / name, "-report", "-hostname", name)
-        for number, region in zip(range(services), itertools.cycle(ADDRESSES), strict=False):
+        for number, region in zip(range(services), itertools.cycle(self.regions), strict=False):
             self.start(region, "register", f"services/{region}-{number}", "address", "--", "sleep", "3600")
         wait_until(lambda: len(self.registrations()) == mirrors + services, 120, "that all clients have registered")
         self.writes = Writes(story, self.mesh).start()
@@ -156,10 +162,10 @@ class Fleet:
 
     def cpu_percent(self, seconds):
         """Each node's use of a core during the next seconds."""
-        before = {region: self._cpu_s(region) for region in ADDRESSES}
+        before = {region: self._cpu_s(region) for region in self.regions}
         time.sleep(seconds)
         return {region: round(100 * (self._cpu_s(region) - used_s) / seconds, 2) for region, used_s in before.items()}
 
     def connections(self):
         return {region: self.mesh.run("exec", region, "ss", "-Htn", "state", "established", "sport", "9000").count("\n")
-                for region in ADDRESSES}
+                for region in self.regions}

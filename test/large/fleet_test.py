@@ -9,7 +9,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration"))
 
 from fleet import Fleet, ordered
 from support import expect, main, test
-from support.mesh import ADDRESSES, region_of
+from support.mesh import SPARE, region_of
 from support.story import NotApplicable, wait_until
 from support.threads import Threads
 
@@ -42,7 +42,7 @@ def survive(fleet, fault, keeps_leases=True):
 
 
 def rolling_restart(fleet):
-    puts = Puts(fleet, ADDRESSES).start()
+    puts = Puts(fleet, fleet.regions).start()
     for node in fleet.mesh:
         fleet.mesh.stop(node)
         fleet.mesh.launch(node)
@@ -65,7 +65,8 @@ def silent_leader(fleet):
 
 def two_lost_regions(fleet):
     leader = fleet.mesh.leader()
-    lost = [leader, fleet.story.random.choice(fleet.mesh.others(leader))]
+    followers = [node for node in fleet.mesh.others(leader) if region_of(node) != SPARE]
+    lost = [leader, fleet.story.random.choice(followers)]
     for node in lost:
         fleet.mesh.cut_off(node)
     time.sleep(OUTAGE_S_MAX)
@@ -94,7 +95,7 @@ def expect_normal(fleet, normal):
 
 @test
 def the_ordered_machines_carry_a_fleet_through_restarts_and_outages(story):
-    fleet = Fleet(story, MIRRORS, SERVICES)
+    fleet = Fleet(story, MIRRORS, SERVICES, has_spare=True)
     fleet.throttle(ordered("VM_SIZE"))
     normal = usage(fleet)
     for fault in rolling_restart, silent_leader, two_lost_regions:

@@ -7,6 +7,7 @@ import os
 import subprocess
 
 from support.group import Group
+from support.proto import cluster as messages
 from support.remote import RemoteNode
 from support.story import ROOT, SERVER, Skip, expect, require, wait_until
 
@@ -15,6 +16,7 @@ SCRIPT = str(ROOT / "scripts/mesh.sh")
 
 ADDRESSES = {"jnb": "fdaa::11", "lhr": "fdaa::12", "ord": "fdaa::13", "sin": "fdaa::14",
              "fra": "fdaa::15"}
+SPARE, SPARE_ADDRESS = "ams", "fdaa::16"
 
 # Round trips in milliseconds, as the script has them.
 ROUND_TRIPS = {("jnb", "lhr"): 160, ("jnb", "ord"): 235, ("jnb", "sin"): 300, ("jnb", "fra"): 165,
@@ -66,9 +68,9 @@ def _require_namespaces():
 
 class Mesh(Group):
     """Made anew, and gone with the story. Settings as in the servers' environment; `regional` has
-    further ones by region."""
+    further ones by region. With `has_spare`, there is a sixth region, which has no node until add_spare()."""
 
-    def __init__(self, story, regional=None, **settings):
+    def __init__(self, story, regional=None, has_spare=False, **settings):
         _require()
         super().__init__({machine(region): RemoteNode(machine(region), f"[{address}]:9000")
                           for region, address in ADDRESSES.items()})
@@ -77,7 +79,7 @@ class Mesh(Group):
         self.name = f"m{os.getpid()}"
         self.directory = story.directory / "mesh"
         self.environment = {**os.environ, "MESH": self.name, "MESH_DIR": str(self.directory),
-                            "PHALANX_BIN": os.path.dirname(SERVER),
+                            "PHALANX_BIN": os.path.dirname(SERVER), "MESH_SPARE": "1" if has_spare else "",
                             **{name: str(value) for name, value in settings.items()}}
         self.directory.mkdir(exist_ok=True)
         for region, own in (regional or {}).items():
@@ -108,7 +110,7 @@ class Mesh(Group):
     def end(self):
         for node in self:
             node.close()
-        exited = [region for region in ADDRESSES if self._has_exited(region)]
+        exited = [region for region in map(region_of, self) if self._has_exited(region)]
         self.keeper.stdin.close()
         expect(self.keeper.wait(timeout=300) == 0, "the mesh was not taken down")
         expect(not exited, "these nodes exited by themselves:", *exited)
@@ -128,6 +130,14 @@ class Mesh(Group):
         """Adds settings for the next start of the region's node."""
         with open(self.directory / f"{region}.env", "a") as file:
             file.writelines(f"{name}={value}\n" for name, value in settings.items())
+
+    def add_spare(self):
+        """Call it once the cluster has its five voters, or the spare could become one of them."""
+        spare = self.nodes[machine(SPARE)] = RemoteNode(machine(SPARE), f"[{SPARE_ADDRESS}]:9000")
+        self.launch(spare)
+        wait_until(lambda: (status := spare.ask_status()) and status.role == messages.ROLE_LEARNER, 60,
+                   "that the spare is a learner")
+        self.wait_until_all_follow()
 
     def degrade(self, loss, mbit=0):
         """Sets the loss in per cent and the bandwidth of all links between regions."""
