@@ -51,7 +51,10 @@ class Container(subprocess.Popen):
                          env={**os.environ, "PHALANX_ADDR": address})
         os.close(device)
         story.at_end(lambda: (self.kill(), self.wait(), self.hang_up()))
-        [self.first] = wait_until(lambda: children(self.pid), 30, "the first process")
+
+    @property
+    def first(self):
+        return children(self.pid)[0]
 
     def hang_up(self):
         if self.terminal is not None:

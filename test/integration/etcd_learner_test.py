@@ -18,11 +18,11 @@ CALLS = ('KV/Range key:"a"', 'KV/Put key:"a" value:"1"', "Lease/LeaseGrant TTL:6
          "Cluster/MemberList", "Maintenance/Alarm", "Auth/AuthStatus", 'Watch/Watch create_request:{key:"a"}')
 
 
-def start(story, **settings):
+def start(story):
     """A cluster, its only voter, and a learner that has caught up."""
-    cluster = story.cluster(1, **settings).start()
+    cluster = story.cluster(1, **STEADY).start()
     voter = cluster.leader()
-    learner = launch(cluster.newcomer("b", **settings))
+    learner = launch(cluster.newcomer("b", **STEADY))
     membership.add(learner, lambda: voter)
     wait_until(lambda: "isLearner: true" in ask(learner.client(), "Maintenance/Status"), 60, "that it knows its role")
     wait_until_ready(learner)
@@ -37,7 +37,7 @@ def expect_ok(client, step):
 
 @test
 def a_learner_serves_keys_leases_locks_and_watches(story):
-    _, voter, learner = start(story, **STEADY)
+    _, voter, learner = start(story)
     client, at_voter = learner.client(), voter.client()
     for step in CALLS:
         expect_ok(client, step)
@@ -60,7 +60,7 @@ def a_learner_serves_keys_leases_locks_and_watches(story):
     expect_ok(client, 'Election/Campaign name:"e" lease:8 value:"me"')
     expect('value: "me"' in expect_ok(client, 'Election/Observe name:"e"'))
 
-    expect_ok(client, "Lease/LeaseGrant ID:9 TTL:2")
+    expect_ok(client, "Lease/LeaseGrant ID:9 TTL:5")
     expect_ok(client, 'KV/Txn success{request_put{key:"k/2" lease:9}}')
     expect([watch.next(60).events[0].type for _ in range(2)] == [0, 1], "the key does not expire")
     expect("isLearner: true" in ask(client, "Maintenance/Status"))
@@ -68,7 +68,7 @@ def a_learner_serves_keys_leases_locks_and_watches(story):
 
 @test
 def a_learner_checks_users_also_on_the_json_gateway(story):
-    _, voter, learner = start(story, **STEADY)
+    _, voter, learner = start(story)
     client = learner.client()
     enable(client, 'Auth/UserAdd name:"ann" password:"a"', 'Auth/RoleAdd name:"app"',
            'Auth/RoleGrantPermission name:"app" perm{permType:READWRITE key:"k/" range_end:"k0"}',
@@ -93,7 +93,7 @@ def a_learner_checks_users_also_on_the_json_gateway(story):
 @test
 def a_learner_is_unavailable_until_it_has_caught_up(story):
     """The slow link carries about 1 MB/s."""
-    cluster, voter, learner = start(story, **STEADY)
+    cluster, voter, learner = start(story)
     learner.kill()
     bulk.fill(voter.client(), 300, bytes(100_000))
     cluster.links.slow([voter.name], [learner.name], 1000)
