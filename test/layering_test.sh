@@ -25,7 +25,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/resolver/resolver.h src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/live_keys.h src/peers/proof.h src/peers/common_format.h src/members/members.h
-    src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
+    src/snapshots/snapshots.h src/findings/findings.h src/monitor/monitor.h src/series/call_rates.h src/series/disk_trend.h
     src/pki/*.h src/admission/admission.h src/admission/shares.h src/lifecycle/lifecycle.h src/health/health.h
     src/debug/debug.h src/debug/http_server.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
 
@@ -78,6 +78,7 @@ own    | src/reads/**         | $common src/admission/*.h src/kv/pin.h src/kv/in
 own    | src/snapshots/**     | $common src/raft/raft.h src/kv/kv.h src/etcd_data/checksum.h src/etcd_data/etcd_record.h src/etcd_data/bolt/writer.h src/replica/replica.h src/store/defragment.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
 own    | src/health/**        | src/base/*.h src/node/*.h src/raft/raft.h src/raft/tolerance.h src/health/** | verdicts follow from facts alone
 own    | src/findings/**      | $common src/health/health.h src/findings/** | findings are judged by the node's report
+own    | src/monitor/**       | $common src/health/health.h src/findings/findings.h src/monitor/** | the monitor has no rules of its own
 own    | src/series/**        | $common src/series/**                 | time series know the ground floor and themselves
 own    | src/debug/**         | $common src/health/health.h src/series/series.h src/debug/** | debug knows what it shows
 own    | src/etcd_data/bolt/**          | $common src/etcd_data/bolt/**                   | who reads and writes etcd's files knows the ground floor
@@ -138,7 +139,7 @@ only   | ares.h               | src/resolver/lookup.c                 | name ser
 only   | llhttp.h             | src/gateway/http1.c                   | HTTP/1.1 is parsed in one file
 only   | nghttp2/**           | src/gateway/session.h                 | nghttp2 stays in the gateway
 only   | wslay/**             | src/gateway/websocket.c               | WebSocket is spoken in one file
-only   | curl/**              | src/backup/http.c                     | libcurl stays in the backup
+only   | curl/**              | src/backup/http.c src/monitor/request.c | the backup and the monitor use libcurl in one file each
 only   | expat.h              | src/backup/s3_xml.c                   | XML is parsed in one file
 only   | zstd.h               | src/backup/format.c                   | backups are compressed in one file
 only   | zlib.h               | src/debug/gzip.c cmd/phalanx/doctor/bundle.c | responses and bundles are compressed in one file each

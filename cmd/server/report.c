@@ -423,6 +423,8 @@ void reporter_publish(struct server *s, uint64_t now_ms) {
     struct node_status status;
     server__read_status(s, &status);
     judge(s, &status, now_ms);
+    if (reporter->monitor)
+        monitor_step(reporter->monitor, now_ms, &status, &reporter->report);
     server__events_syncs(s);
     server__events_findings(s, &reporter->published, &reporter->report);
     reporter->reports++;

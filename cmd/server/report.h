@@ -4,6 +4,7 @@
 #define PHALANX_SERVER_REPORT_H
 
 #include "findings/findings.h"
+#include "monitor/monitor.h"
 #include "node/node_report.h"
 #include "rpc/server/server.h"
 #include "series/call_rates.h"
@@ -40,6 +41,7 @@ struct reporter {
     uint64_t failovers_total;
     char peer_problem[sizeof((struct node_status *)0)->peer_problem]; /* under status_mutex */
     struct findings findings;
+    struct monitor *monitor;   /* NULL: there is no MONITOR_URL */
     struct node_findings own;  /* what this node judges and tells the others */
     struct node_report report; /* being made */
     pthread_mutex_t mutex;
@@ -50,7 +52,7 @@ void reporter_init(struct reporter *reporter);
 void reporter_close(struct reporter *reporter);
 
 /* Collect the facts of the next report, and publish them with their findings. Neither changes how
- * the node behaves. On the loop. */
+ * the node serves. Publishing also drives the requests to MONITOR_URL. On the loop. */
 struct node_report *reporter_measure(struct server *s, uint64_t now_ms);
 void reporter_publish(struct server *s, uint64_t now_ms);
 

@@ -389,6 +389,7 @@ static void take_last(struct server *s) {
 
 static void stop(struct server *s) {
     s->actions.stage = ACTIONS_CLOSING;
+    monitor_free(s->reporter.monitor);
     discovery_stop(s->discovery);
     peers_stop(s->peers);
     forwarder_free(s->forwarder);

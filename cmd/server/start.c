@@ -87,6 +87,12 @@ static enum status start_backup(struct server *s) {
     return backup_uploader_new(&config, &s->backup);
 }
 
+static void start_monitor(struct server *s) {
+    const struct settings *settings = s->settings;
+    if (settings->monitor_url[0] != '\0')
+        s->reporter.monitor = monitor_new(settings->monitor_url, settings->monitor_interval_ms);
+}
+
 /* The other nodes that PEERS names with an address. */
 static size_t find_targets(const struct server *s, struct peers_target *targets) {
     size_t count = 0;
@@ -215,6 +221,7 @@ enum status server__start(struct server *s) {
         status = server__listen(s);
     if (status != STATUS_OK)
         return status;
+    start_monitor(s);
     status = start_writers(s);
     if (status == STATUS_OK)
         status = start_snapshots(s);

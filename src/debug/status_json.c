@@ -180,6 +180,18 @@ static void put_backup(struct json *j, const struct debug_view *view) {
     json_close(j, '}');
 }
 
+static void put_monitor(struct json *j, const struct node_monitor *monitor) {
+    if (!*monitor->fingerprint)
+        return;
+    json_open(j, "monitor", '{');
+    json_text(j, "fingerprint", monitor->fingerprint);
+    json_known(j, "accepted_at_ms",
+               monitor->accepted_at_ms > 0 ? monitor->accepted_at_ms : NODE_UNKNOWN);
+    json_text(j, "stopped_by", monitor->stopped_by);
+    json_text(j, "error", monitor->error);
+    json_close(j, '}');
+}
+
 static void put_protections(struct json *j, struct node_protections protections) {
     json_open(j, "protections", '{');
     for (enum node_protection i = 0; i < NODE_PROTECTION_COUNT; i++)
@@ -206,6 +218,7 @@ void debug__print_status(const struct debug_view *view, struct text_writer *w) {
     put_log(&j, &view->status);
     put_rates(&j, view);
     put_backup(&j, view);
+    put_monitor(&j, &view->report.monitor);
     debug__put_load(&j, &view->report.load);
     debug__put_gossip(&j, &view->report);
     debug__put_mesh(&j, view);

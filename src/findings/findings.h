@@ -70,6 +70,11 @@ void findings_look(struct findings *findings, const struct findings_view *view,
  * as it is. */
 void findings_merge(struct node_findings *all, const struct node_finding *told, size_t count);
 
+/* The worst of the report's findings that needs an operator, or NULL. A notice never does. What a
+ * member's restart causes does after `restart_ms`, and a finding of a later version at once. */
+const struct node_finding *findings_needing_operator(const struct node_report *report,
+                                                     uint64_t restart_ms);
+
 /* Ends advice that needs a restart of members. */
 #define FINDINGS_ROLLING_RESTART \
     "Restart one member at a time, each after `phalanx ok-to-stop NAME`"

@@ -91,6 +91,14 @@ struct node_backup {
     uint64_t gaps_total;
 };
 
+/* This node's requests to MONITOR_URL. Only a leader has a reason or an error. */
+struct node_monitor {
+    char fingerprint[5];     /* of the URL; empty: there is none */
+    uint64_t accepted_at_ms; /* the last successful request, since 1970; 0: none */
+    char stopped_by[256];    /* the problem for which it sends none; empty: none */
+    char error[128];         /* why the last request failed; empty: it did not */
+};
+
 /* What a node reports about itself to the other nodes, once a second. */
 struct node_digest {
     char version[VERSION_BYTES_MAX];
@@ -413,6 +421,7 @@ struct node_report {
     uint64_t health_successes_total; /* responses of etcd's /health */
     uint64_t health_failures_total;
     struct node_backup backup;
+    struct node_monitor monitor;
     struct node_protections protections;
     struct node_keys keys;
     uint64_t client_certificates_end_s; /* the first expiry, since 1970; 0: no client has one */

@@ -35,6 +35,7 @@ def refuses_wrong_values():
                           ("plaintext=true,clusterKey.existingSecret=key", "has no effect"),
                           ("extraEnv[0].name=ETCD_DATA_DIR,extraEnv[0].value=/data", "without their data"),
                           ("extraEnv[0].name=ETCD_CERT_FILE,extraEnv[0].value=/own.pem", "connect in plaintext"),
+                          ("monitorUrl.existingSecret=a,extraEnv[0].name=MONITOR_URL", "set either"),
                           ("backup.retention=2592000", "retention"), ("image.repository=null", "repository"),
                           ("requireClientCertificate=false", "leave the store open"),
                           ("requireClientCertificate=false,rootPassword.existingSecret=a,image.tag=2.4.0", "open"),
@@ -58,7 +59,8 @@ def renders_only_what_kubectl_can_apply_again():
 def needs_no_value_that_an_earlier_release_lacks():
     """--reuse-values gives the chart the defaults of that release."""
     newer = ("maintenance", "certManager", "requireClientCertificate", "rbac", "adaptToOpenShift", "affinity",
-             "topologySpreadConstraints", "takeover.ignore", "takeover.selector", "service.loadBalancerSourceRanges")
+             "topologySpreadConstraints", "takeover.ignore", "takeover.selector", "service.loadBalancerSourceRanges",
+             "monitorUrl")
     common = "clusterKey.existingSecret=key,takeover.statefulSet=etcd"
     expect(render(common, *(f"{name}=null" for name in newer)) == render(common))
 
@@ -139,6 +141,16 @@ def sets_what_the_server_accepts(story):
     expect(done.returncode == 0 and not done.stderr and "DEBUG_PAGES=on" in done.stdout, done)
 
 
+def takes_the_monitors_url_from_a_secret():
+    def sources(*values):
+        variables = pod_of(render(*values))["containers"][0]["env"]
+        return [variable["valueFrom"] for variable in variables if variable["name"] == "MONITOR_URL"]
+
+    expect(sources() == [])
+    expect(sources("monitorUrl.existingSecret=check", "extraEnv[0].name=MONITOR_INTERVAL_S,extraEnv[0].value=x") ==
+           [{"secretKeyRef": {"name": "check", "key": "MONITOR_URL"}}])
+
+
 def certifies_every_name_of_a_member():
     def names(*values):
         objects = render("certManager.enabled=true", *values, namespace="shop")
@@ -180,5 +192,6 @@ def chart_templates(story):
     works_as_a_copy(story)
     gives_each_release_valid_names_of_its_own()
     sets_what_the_server_accepts(story)
+    takes_the_monitors_url_from_a_secret()
     certifies_every_name_of_a_member()
     limits_the_alerts_to_the_release(story)

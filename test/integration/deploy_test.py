@@ -242,7 +242,7 @@ def the_guide_has_the_servers_timings_and_settings(story):
         expect(row[1] == usual[name], name, row[0])
         expect(int(row[2]) * 1000 == tick * int(usual[name]), name, row[0])
     of_other_programs = ("PHALANX_ADDR", "ETCD_DATA_DIR", "ETCD_CONFIG_FILE", "ETCD_ROOT_PASSWORD",
-                         "ETCD_ROOT_PASSWORD_FILE", "GRPC_DNS_RESOLVER")
+                         "ETCD_ROOT_PASSWORD_FILE", "GRPC_DNS_RESOLVER", "SSL_CERT_FILE")
     for name in set(re.findall(r"`([A-Z]+_[A-Z0-9_]+)`?=?", guide)):
         known = name in usual or name.startswith(("FLY_", "START_")) or name in of_other_programs
         expect(known, name, "is no setting")

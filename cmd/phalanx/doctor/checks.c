@@ -301,6 +301,7 @@ void doctor_check(struct doctor *d) {
     for (const struct doctor_member *m = d->members; m < end; m++)
         if (m->report)
             check_alerts(d, &m->report->findings);
+    doctor_check_monitor(d);
     if (has_problem(d, "PhalanxStartedAlone", NULL) || has_problem(d, "PhalanxVotersMissing", NULL))
         return; /* the voters are incomplete, so they differ from the settings */
     for (const struct doctor_member *m = d->members; m < end; m++)

@@ -16,7 +16,7 @@ static const char local_settings[] =
 static const char *const local_words[] = {"ADDR",        "LISTEN_",   "ADVERTISE_", "DISCOVERY_",
                                           "_CERT",       "_CA",       "_CRL",       "_KEY_FILE",
                                           "TLS_KEY",     "DIAL_KEY",  "JWT_",       "GOSSIP_KEY",
-                                          "CLUSTER_KEY", "BACKUP_KEY"};
+                                          "CLUSTER_KEY", "BACKUP_KEY",  "MONITOR_URL"};
 
 /* Settings whose mismatch is a warning. Other non-local settings only produce a note. */
 static const struct {
@@ -27,7 +27,7 @@ static const struct {
      "members with different timeouts lose the leader, and start needless elections"},
     {" HISTORY_MINUTES HISTORY_REVISIONS LEARNERS_MAX AUTOPILOT_JOIN AUTOPILOT_REPLACE "
      "AUTOPILOT_DEAD_S LEADER_MOVE_S BACKUP_URL BACKUP_RETENTION BACKUP_VERIFY_EVERY "
-     "BACKUP_RESTORE BACKUP_S3_SSE BACKUP_S3_KMS_KEY_ID ",
+     "BACKUP_RESTORE BACKUP_S3_SSE BACKUP_S3_KMS_KEY_ID MONITOR_INTERVAL_S ",
      "otherwise the cluster behaves differently after a failover"},
     {" STATE_MAX_MB TXN_OPS_MAX REQUEST_BYTES_MAX AUTH_TOKEN_S TLS_CLIENT_AUTH TLS_CLIENT_HOSTS "
      "TLS_MIN_VERSION PEER_TLS_AUTH PEER_TLS_CNS PEER_TLS_HOSTS ",

@@ -35,6 +35,8 @@ static void put_member(struct json *json, const struct doctor_member *m) {
         json_known(json, "certificates_end_s", self->resources.certificates_end_s);
         if (self->archive.is_enabled)
             json_u64(json, "backup_verified_at_ms", self->archive.verified_at_ms);
+        if (*m->monitor.fingerprint)
+            json_u64(json, "monitor_accepted_at_ms", m->monitor.accepted_at_ms);
     }
     json_close(json, '}');
 }
@@ -92,6 +94,11 @@ static void print_member(const struct doctor_member *m, int width) {
                text_print_duration(span, now_ms - least(verified_at_ms, now_ms)));
     else if (m->pages[DOCTOR_STATUS])
         printf(self->archive.is_enabled ? ", backup not verified yet" : ", no backup");
+    if (m->status.role == NODE_LEADER && m->monitor.accepted_at_ms > 0)
+        printf(", monitor reached %s ago",
+               text_print_duration(span, now_ms - least(m->monitor.accepted_at_ms, now_ms)));
+    else if (m->status.role == NODE_LEADER && *m->monitor.fingerprint)
+        printf(", monitor not reached yet");
     putchar('\n');
 }
 

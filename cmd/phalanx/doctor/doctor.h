@@ -29,6 +29,7 @@ struct doctor_member {
     struct node_status status;
     char version[VERSION_BYTES_MAX];
     char *pages[DOCTOR_PAGE_COUNT]; /* NULL: not read. Nodes before 2.3 serve none */
+    struct node_monitor monitor;    /* from the status page */
     bool lacks_bbr;
     bool has_clock;
     int64_t clock_ms;        /* the member's wall clock minus this process's clock_ms() */
@@ -62,10 +63,11 @@ struct doctor {
 /* Fill `members`, in the order of their names. */
 void doctor_survey(struct doctor *d, struct cli_caller *caller);
 
-/* doctor_check() fills `problems`. It calls the other three. */
+/* doctor_check() fills `problems`. It calls the other functions. */
 void doctor_check(struct doctor *d);
 void doctor_compare(struct doctor *d);
 void doctor_check_rotation(struct doctor *d);
+void doctor_check_monitor(struct doctor *d);
 void doctor_check_membership(struct doctor *d, const struct doctor_member *m);
 
 /* The value after `prefix` ("NAME=") in the member's settings page, without trailing slashes, so

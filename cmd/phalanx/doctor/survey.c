@@ -85,6 +85,17 @@ static void read_page(struct doctor_member *m, enum doctor_page page, struct rpc
     free(text);
 }
 
+static void copy_text(json_object *value, char *ret_text, size_t capacity) {
+    (void)snprintf(ret_text, capacity, "%s", value ? json_object_get_string(value) : "");
+}
+
+static void read_monitor(json_object *group, struct node_monitor *monitor) {
+    copy_text(field(group, "fingerprint"), monitor->fingerprint, sizeof monitor->fingerprint);
+    copy_text(field(group, "stopped_by"), monitor->stopped_by, sizeof monitor->stopped_by);
+    copy_text(field(group, "error"), monitor->error, sizeof monitor->error);
+    monitor->accepted_at_ms = json_object_get_uint64(field(group, "accepted_at_ms"));
+}
+
 /* Reads the peers, and estimates the node's clock from its last report time and loop stall. */
 static void read_status_page(struct doctor *d, struct doctor_member *m, struct rpc_client *client,
                              uint64_t timeout_ms) {
@@ -100,6 +111,7 @@ static void read_status_page(struct doctor *d, struct doctor_member *m, struct r
     m->clock_ms = reported_at_ms - (int64_t)now_ms + (int64_t)m->clock_error_ms;
     m->lacks_bbr =
         json_object_get_int(field(field(page, "cluster"), "connections_without_bbr")) > 0;
+    read_monitor(field(page, "monitor"), &m->monitor);
     learn_peers(d, field(field(page, "raft"), "peers"));
     json_object_put(page);
 }

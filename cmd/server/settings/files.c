@@ -2,12 +2,14 @@
 
 #include "auth/auth.h"
 #include "base/secret.h"
+#include "monitor/monitor.h"
 #include "os/key_file.h"
 #include "pki/pem.h"
 #include "rpc/rpc.h"
 #include "server/credentials.h"
 #include "server/settings/rules.h"
 #include "server/settings/service.h"
+#include "server/settings/table.h"
 #include "server/settings/tls.h"
 
 #include <errno.h>
@@ -35,6 +37,26 @@ static enum status read_keys(const char *name, const char *path,
     return has_content ? STATUS_INVALID : STATUS_IO;
 }
 
+/* The errors do not quote the path, because it may be the URL itself. */
+static enum status read_monitor_url(struct settings *settings, char *ret_error) {
+    char url[sizeof settings->monitor_url];
+    if (settings->monitor_url_file[0] == '\0')
+        return STATUS_OK;
+    if (settings->monitor_url[0] != '\0') {
+        snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "set either MONITOR_URL or MONITOR_URL_FILE");
+        return STATUS_INVALID;
+    }
+    bool is_read = key_file_read(settings->monitor_url_file, url, sizeof url);
+    if (is_read && monitor_is_url(url)) {
+        memcpy(settings->monitor_url, url, sizeof url);
+        return STATUS_OK;
+    }
+    bool has_content = is_read ? url[0] != '\0' : errno == EFBIG;
+    snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "MONITOR_URL_FILE: %s",
+             is_read || has_content ? "must hold " SETTINGS_MONITOR_URL_ALLOWED : strerror(errno));
+    return has_content ? STATUS_INVALID : STATUS_IO;
+}
+
 enum status settings__read_key_file(struct settings *settings,
                                     char ret_error[SETTINGS_ERROR_BYTES_MAX]) {
     enum status status =
@@ -42,6 +64,8 @@ enum status settings__read_key_file(struct settings *settings,
     if (status == STATUS_OK)
         status = read_keys("CLUSTER_KEY_FILE", settings->cluster_key_file, settings->cluster_keys,
                            ret_error);
+    if (status == STATUS_OK)
+        status = read_monitor_url(settings, ret_error);
     if (status == STATUS_OK)
         settings__apply_cluster_key(settings);
     return status;
@@ -58,7 +82,8 @@ bool settings__hide_secrets(const struct settings *settings, int argc, char *con
         char *value = equals ? equals + 1 : argv[i];
         bool is_password = *value && strcmp(value, settings->root_password) == 0 &&
                            strstr(argv[equals ? i : i - 1], "-initial-root-password");
-        if (!is_password && !(has_keys && settings__is_key_ring(value)) &&
+        bool is_monitor = monitor_is_url(value) && strstr(argv[equals ? i : i - 1], "-monitor-url");
+        if (!is_password && !is_monitor && !(has_keys && settings__is_key_ring(value)) &&
             !strstr(value, "PRIVATE KEY-----"))
             continue;
         memset(value, 'x', strlen(value));

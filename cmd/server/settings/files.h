@@ -4,7 +4,8 @@
 
 #include "server/settings/settings.h"
 
-/* Take GOSSIP_KEY and CLUSTER_KEY from their files, where those are set: lines count as commas.
+/* Take GOSSIP_KEY, CLUSTER_KEY and MONITOR_URL from their files, where those are set: lines count
+ * as commas.
  *
  * STATUS_INVALID  `ret_error` holds one line, as settings_parse() makes it.
  * STATUS_IO       likewise, for a file that is missing, unreadable or empty. */

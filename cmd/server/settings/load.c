@@ -246,7 +246,7 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
         fputs(PROGRAM
               ": warning: who lists processes could read --gossip-key for a moment: "
               "use GOSSIP_KEY or GOSSIP_KEY_FILE; likewise for --cluster-key, --backup-key, "
-              "--initial-root-password and PEM text\n",
+              "--initial-root-password, --monitor-url and PEM text\n",
               stderr);
     *ret_exit_status = SERVER_EXIT_SETTINGS;
     if (status == STATUS_OK && has_settings) {

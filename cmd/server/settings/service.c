@@ -68,6 +68,7 @@ static void check_rights(const struct settings *s, char *problem) {
     check_key_file("JWT_KEY", s->jwt_key, problem);
     check_key_file("PEER_TLS_KEY", s->peer_tls_key, problem);
     check_key_file("TLS_KEY", s->tls_key, problem);
+    check_key_file("MONITOR_URL_FILE", s->monitor_url_file, problem);
     check_key_file("BACKUP_KEY_FILE", s->backup_key_file, problem);
     check_key_file("GOSSIP_KEY_FILE", s->gossip_key_file, problem);
     check_key_file("CLUSTER_KEY_FILE", s->cluster_key_file, problem);

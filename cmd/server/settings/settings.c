@@ -1,5 +1,6 @@
 #include "server/settings/settings.h"
 
+#include "monitor/monitor.h"
 #include "pki/pem.h"
 #include "server/settings/listeners.h"
 #include "server/settings/peer_list.h"
@@ -132,13 +133,17 @@ static const char *flag_of(const char *argument) {
     return *flag == '\0' ? NULL : flag;
 }
 
+static bool may_be_secret(const char *argument) {
+    return settings__is_key_ring(argument) || monitor_is_url(argument);
+}
+
 /* Takes one argument, or two when the value is the next one; moves `*at` to the last one taken. */
 static enum status read_argument(const struct settings_source *source, int *at, struct given *given,
                                  enum settings_request *request, char *error) {
     const char *argument = source->argv[*at];
     const char *flag = flag_of(argument);
     if (!flag) /* a blank too many makes a secret an argument of its own */
-        return refuse_argument(settings__is_key_ring(argument) ? "(hidden)" : argument,
+        return refuse_argument(may_be_secret(argument) ? "(hidden)" : argument,
                                ": must be a flag; --help lists them", error);
     size_t len = strcspn(flag, "=");
     bool is_alone = flag[len] == '\0';

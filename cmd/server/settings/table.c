@@ -1,5 +1,6 @@
 #include "server/settings/table.h"
 
+#include "monitor/monitor.h"
 #include "pki/pem.h"
 #include "server/settings/backup.h"
 #include "server/settings/rules.h"
@@ -234,6 +235,12 @@ const struct setting settings__table[SETTING_COUNT] = {
         TEXT(backup_s3_sse), RULE(settings__is_path, "aws:kms, aws:kms:dsse or AES256")},
     [SETTING_BACKUP_S3_KMS_KEY_ID] = {"BACKUP_S3_KMS_KEY_ID", "", NULL, "backup: KMS key for SSE-KMS; implies aws:kms",
         TEXT(backup_s3_kms_key_id), RULE(settings__is_path, "a key ID, ARN or alias")},
+    [SETTING_MONITOR_URL] = {"MONITOR_URL", "", NULL, "heartbeat monitor that a healthy cluster calls",
+        TEXT(monitor_url), RULE(monitor_is_url, SETTINGS_MONITOR_URL_ALLOWED), .is_secret = true},
+    [SETTING_MONITOR_URL_FILE] = {"MONITOR_URL_FILE", "", NULL, "a file that holds MONITOR_URL",
+        TEXT(monitor_url_file), PATH_RULE},
+    [SETTING_MONITOR_INTERVAL_S] = {"MONITOR_INTERVAL_S", "60", NULL, "seconds between requests to MONITOR_URL",
+        SECONDS(monitor_interval_ms, 1, 3600)},
     [SETTING_SLOW_REQUEST_US] = {"SLOW_REQUEST_US", "0", NULL, "log requests that take this long; 0: off",
         NUMBER(slow_request_us, 0, INT64_MAX)},
     [SETTING_LOG_LEVEL] = {"LOG_LEVEL", "info", NULL, "debug, info, warn or error",

@@ -100,11 +100,16 @@ enum setting_id {
     SETTING_BACKUP_HEARTBEAT_MS,
     SETTING_BACKUP_S3_SSE,
     SETTING_BACKUP_S3_KMS_KEY_ID,
+    SETTING_MONITOR_URL,
+    SETTING_MONITOR_URL_FILE,
+    SETTING_MONITOR_INTERVAL_S,
     SETTING_SLOW_REQUEST_US,
     SETTING_LOG_LEVEL,
     SETTING_LOG_FORMAT,
     SETTING_COUNT,
 };
+
+#define SETTINGS_MONITOR_URL_ALLOWED "one http:// or https:// URL of up to 1023 ASCII characters"
 
 /* How a setting lies in struct settings. */
 enum setting_type {

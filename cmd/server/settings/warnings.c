@@ -58,6 +58,7 @@ static const struct {
     {"GOSSIP_SECRET", SETTING_GOSSIP_KEY},
     {"GOSSIP_ENCRYPTION_KEY", SETTING_GOSSIP_KEY},
     {"BACKUP_ENCRYPTION_KEY", SETTING_BACKUP_KEY},
+    {"HEARTBEAT_URL", SETTING_MONITOR_URL},
 };
 
 /* Suffixes that count as near misses. Others, like Kubernetes' _SERVICE_HOST, are unrelated. */
@@ -136,6 +137,7 @@ static bool is_covered(const struct settings_source *source, enum setting_id id)
         {SETTING_CLUSTER_KEY, SETTING_CLUSTER_KEY_FILE},
         {SETTING_GOSSIP_KEY, SETTING_GOSSIP_KEY_FILE},
         {SETTING_BACKUP_KEY, SETTING_BACKUP_KEY_FILE},
+        {SETTING_MONITOR_URL, SETTING_MONITOR_URL_FILE},
     };
     for (size_t i = 0; i < COUNT(pairs); i++)
         if (id == pairs[i][0] || id == pairs[i][1])
@@ -187,6 +189,7 @@ void settings__warn_of_unused(const struct settings_source *source, const struct
              SETTING_BACKUP_VERIFY_EVERY, SETTING_BACKUP_RESTORE, SETTING_BACKUP_HEARTBEAT_MS)},
         {strncmp(s->backup_url, "s3:", strlen("s3:")) == 0, "an s3:// BACKUP_URL",
          IDS(SETTING_BACKUP_S3_SSE, SETTING_BACKUP_S3_KMS_KEY_ID)},
+        {is_covered(source, SETTING_MONITOR_URL), "MONITOR_URL", IDS(SETTING_MONITOR_INTERVAL_S)},
         {has_any_tls, "TLS_CERT or CLUSTER_KEY",
          IDS(SETTING_TLS_CLIENT_AUTH, SETTING_TLS_MIN_VERSION, SETTING_TLS_MAX_VERSION,
              SETTING_TLS_CIPHERS)},
@@ -245,8 +248,10 @@ void settings__warn_of_empty(const struct settings_source *source, const struct 
 void settings__warn_of_exposed_keys(const struct settings *s, FILE *out) {
     for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
         const struct setting *setting = &settings__table[id];
-        if (setting->is_path && strstr(setting->name, "_KEY") &&
-            key_file_is_exposed(settings__text(s, id)) && holds_secret(id, settings__text(s, id)))
+        bool is_secret_file =
+            (setting->is_path && strstr(setting->name, "_KEY")) || id == SETTING_MONITOR_URL_FILE;
+        if (is_secret_file && key_file_is_exposed(settings__text(s, id)) &&
+            holds_secret(id, settings__text(s, id)))
             (void)fprintf(out, WARNING "%s " KEY_FILE_EXPOSED "\n", setting->name);
     }
 }

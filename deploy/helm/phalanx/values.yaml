@@ -65,6 +65,11 @@ backup:
   retention: 7d
   autoRestore: false  # true: members that have all lost their volumes restore the backup
 
+monitorUrl:
+  # A Secret with the entry MONITOR_URL: the URL of a heartbeat monitor, such as Healthchecks. The
+  # monitor alerts you when the cluster's requests stop. This needs no Prometheus.
+  existingSecret: ""
+
 # These need the Prometheus Operator.
 monitoring:
   podMonitor: false

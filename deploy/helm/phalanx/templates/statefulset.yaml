@@ -79,6 +79,16 @@ spec:
             - {{ include "phalanx.script" (list . "scaling" "member") | indent 14 | trim }}
             {{- end }}
           env: {{- include "phalanx.env" (list . (include "phalanx.settings" . | fromYaml)) | nindent 12 }}
+            {{- with (.Values.monitorUrl).existingSecret }}
+            {{- range $.Values.extraEnv }}
+            {{- if hasPrefix "MONITOR_URL" .name }}
+            {{- fail (printf "set either monitorUrl.existingSecret or %s in extraEnv" .name) }}
+            {{- end }}
+            {{- end }}
+            - name: MONITOR_URL
+              valueFrom:
+                secretKeyRef: {name: {{ quote . }}, key: MONITOR_URL}
+            {{- end }}
           {{- if and (include "phalanx.backupUrl" .) .Values.backup.existingSecret }}
           envFrom:
             - secretRef: {name: {{ quote .Values.backup.existingSecret }}}

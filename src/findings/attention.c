@@ -1,0 +1,66 @@
+/* Which findings need an operator. Most do as soon as they show; this file lists the exceptions. */
+#include "findings/findings.h"
+
+#include <string.h>
+
+/* The alerts for an unfinished key rollout in deploy/alerts.yaml wait as long. */
+#define ROLLOUT_MS ((uint64_t)30 * 60 * 1000)
+
+enum urgency { AT_ONCE, AFTER_RESTART, AFTER_ROLLOUT, NEVER };
+
+static const struct {
+    const char *name;
+    enum urgency urgency;
+} exceptions[] = {
+    /* A member that restarts causes these. */
+    {"PhalanxVoterAway", AFTER_RESTART},
+    {"PhalanxNotReady", AFTER_RESTART},
+    {"PhalanxFollowerBehind", AFTER_RESTART},
+    /* It can last through a whole rolling restart, so PhalanxVoterAway decides for each voter. */
+    {"PhalanxNoFailureLeft", NEVER},
+    /* Changing a key takes several rolling restarts. */
+    {"PhalanxKeyOptional", AFTER_ROLLOUT},
+    {"PhalanxKeyRotation", AFTER_ROLLOUT},
+    /* Notices: they report what the cluster has already done, or follow from an operator's choice.
+     * They can last for days, and would hide every other problem meanwhile. */
+    {"PhalanxRestored", NEVER},
+    {"PhalanxHistoryShortened", NEVER},
+    {"PhalanxRegionHoldsQuorum", NEVER},
+    {"PhalanxLeaderMisplaced", NEVER},
+};
+
+static enum urgency urgency_of(const struct node_finding *finding) {
+    for (size_t i = 0; i < sizeof exceptions / sizeof exceptions[0]; i++)
+        if (strcmp(exceptions[i].name, finding->name) == 0)
+            return exceptions[i].urgency;
+    return AT_ONCE;
+}
+
+/* A new leader times its findings from zero, although a member may have been silent for hours. */
+static uint64_t lasted_ms(const struct node_report *report, const struct node_finding *finding) {
+    for (size_t i = 0; i < report->member_count; i++) {
+        const struct node_member *member = &report->members[i];
+        if (!member->is_connected && strcmp(member->name, finding->about) == 0)
+            return member->silent_ms;
+    }
+    return finding->for_ms;
+}
+
+static bool needs_operator(const struct node_report *report, const struct node_finding *finding,
+                           uint64_t restart_ms) {
+    switch (urgency_of(finding)) {
+    case AT_ONCE: return true;
+    case AFTER_RESTART: return lasted_ms(report, finding) >= restart_ms;
+    case AFTER_ROLLOUT: return finding->for_ms >= ROLLOUT_MS;
+    case NEVER: return false;
+    }
+    return true;
+}
+
+const struct node_finding *findings_needing_operator(const struct node_report *report,
+                                                     uint64_t restart_ms) {
+    for (size_t i = 0; i < report->findings.count; i++)
+        if (needs_operator(report, &report->findings.list[i], restart_ms))
+            return &report->findings.list[i];
+    return NULL;
+}

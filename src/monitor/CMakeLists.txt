@@ -1,0 +1,1 @@
+phalanx_room(monitor ROOMS findings health ground PRIVATE curl)

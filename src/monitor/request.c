@@ -1,0 +1,103 @@
+#include "monitor/request.h"
+
+#include "base/check.h"
+#include "monitor/monitor.h"
+#include "version.h"
+
+#include <curl/curl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#define REQUEST_S 20L
+#define POLL_MS 50
+
+static bool has_scheme(const char *text) {
+    return strncasecmp(text, "http://", strlen("http://")) == 0 ||
+           strncasecmp(text, "https://", strlen("https://")) == 0;
+}
+
+/* libcurl would accept the remains of a bad copy and paste, or a list, as part of the path. */
+static bool has_stray_text(const char *text) {
+    for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++)
+        if (*at <= ' ' || *at > '~' || strchr("\"<>", *at) ||
+            (*at == ',' && has_scheme((const char *)at + 1)))
+            return true;
+    return false;
+}
+
+bool monitor_is_url(const char *text) {
+    if (!has_scheme(text) || has_stray_text(text))
+        return false;
+    CURLU *url = curl_url();
+    CHECK(url != NULL);
+    bool is_valid = curl_url_set(url, CURLUPART_URL, text, 0) == CURLUE_OK;
+    curl_url_cleanup(url);
+    return is_valid;
+}
+
+void monitor__request_init(void) {
+    CHECK(curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK);
+}
+
+static size_t discard(char *data, size_t size, size_t count, void *context) {
+    (void)data, (void)context;
+    return size * count;
+}
+
+/* Redirects are not followed, because one to a login page would look like a success. */
+static CURL *prepare(const char *url) {
+    const char *ca_file = getenv("SSL_CERT_FILE"); /* the release's launcher sets it */
+    CURL *curl = curl_easy_init();
+    CHECK(curl != NULL);
+    curl_easy_setopt(curl, CURLOPT_URL, url);
+    curl_easy_setopt(curl, CURLOPT_USERAGENT, "phalanx/" PHALANX_VERSION);
+    curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl_easy_setopt(curl, CURLOPT_TIMEOUT, REQUEST_S);
+    curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* a shutdown waits for no DNS lookup */
+    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, discard);
+    if (ca_file && *ca_file)
+        curl_easy_setopt(curl, CURLOPT_CAINFO, ca_file);
+    return curl;
+}
+
+static CURLcode run(CURLM *multi, const atomic_bool *is_cancelled) {
+    while (!*is_cancelled) {
+        int count;
+        if (curl_multi_perform(multi, &count) != CURLM_OK)
+            return CURLE_OUT_OF_MEMORY;
+        const CURLMsg *ended = curl_multi_info_read(multi, &count);
+        if (ended)
+            return ended->data.result;
+        (void)curl_multi_poll(multi, NULL, 0, POLL_MS, NULL); /* the next pass sees errors */
+    }
+    return CURLE_ABORTED_BY_CALLBACK;
+}
+
+/* libcurl's detailed messages name the host, so this uses the constant ones. */
+static struct failure explain(CURL *curl, CURLcode result) {
+    struct failure failure = {""};
+    long status = 0, proxy_status = 0;
+    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(curl, CURLINFO_HTTP_CONNECTCODE, &proxy_status);
+    if (proxy_status >= 300)
+        failure_print(&failure, "the proxy responded with HTTP status %ld", proxy_status);
+    else if (status < 200)
+        failure_print(&failure, "%s", curl_easy_strerror(result));
+    else if (status >= 300)
+        failure_print(&failure, "the response has HTTP status %ld%s", status,
+                      status < 400 ? ", and redirects are not followed" : "");
+    return failure;
+}
+
+struct failure monitor__request(const char *url, const atomic_bool *is_cancelled) {
+    CURL *curl = prepare(url);
+    CURLM *multi = curl_multi_init();
+    CHECK(multi != NULL && curl_multi_add_handle(multi, curl) == CURLM_OK);
+    struct failure failure = explain(curl, run(multi, is_cancelled));
+    curl_multi_remove_handle(multi, curl);
+    curl_easy_cleanup(curl);
+    curl_multi_cleanup(multi);
+    return failure;
+}
