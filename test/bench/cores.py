@@ -1,15 +1,9 @@
-"""The leader's CPU time per request by thread, and the throughput that this allows on more cores.
-
-The model is min(1 / busiest, cores / total). `busiest` is the busiest thread, or the replica's steps
-if those take longer: they run on several threads, but on one at a time. To check the model, each
-busy thread of the leader is limited to a tenth of a core, which needs root."""
+"""The leader's CPU time per request by thread, with 1 to 8 gRPC threads."""
 
 import collections
 import contextlib
-import os
 import pathlib
 import re
-import subprocess
 import time
 import urllib.request
 
@@ -18,12 +12,9 @@ from rivals import TIMINGS, leader_of
 from table import Table, amount
 
 THREAD_COUNTS = (1, 2, 4, 8)
-CORE_COUNTS = (4, 8)
 OPS = ("get", "put")
 INFLIGHT, CONNECTIONS, KEYS = 256, 16, 5000
 TURNS = 2  # per round
-PERIOD_NS, SHARE = 10_000_000, 0.1
-BUSY_US_MIN = 0.5  # per request; the kernel would not reserve a share for every idle thread too
 
 
 def threads_us(server):
@@ -49,14 +40,6 @@ def replica_us(server):
     return seconds * 1e6
 
 
-def limit(thread_ids):
-    """SCHED_DEADLINE gives a thread exactly its share, like a slower core. False: not permitted."""
-    command = ["chrt", "--deadline", "--reset-on-fork", f"--sched-runtime={PERIOD_NS * SHARE:.0f}",
-               f"--sched-period={PERIOD_NS}", "--pid", "0"]
-    return all(subprocess.run([*command, thread_id], check=False).returncode == 0
-               for thread_id in thread_ids)
-
-
 class Leader:
     """Sums up what one cluster's leader spends on a series of runs."""
 
@@ -64,7 +47,6 @@ class Leader:
         self._programs, self._door = programs, leader_of(cluster)
         self._server = self._door.member.server
         self._spent_us, self._calls = collections.Counter(), 0
-        self.busy = set()  # the threads that have had work
         self.load("fill")
         self._replica_us = replica_us(self._server)
 
@@ -79,7 +61,6 @@ class Leader:
     def end_series(self):
         """Returns the CPU time per request."""
         spent = {thread_id: us / self._calls for thread_id, us in (+self._spent_us).items()}
-        self.busy.update(thread_id for thread_id, us in spent.items() if us >= BUSY_US_MIN)
         earlier_us, self._replica_us = self._replica_us, replica_us(self._server)
         times = {"total_us": sum(spent.values()), "thread_us": max(spent.values()),
                  "replica_us": (self._replica_us - earlier_us) / self._calls,
@@ -88,19 +69,10 @@ class Leader:
         return times
 
 
-def ceiling(line, cores=float("inf")):
-    return 1e6 * min(1 / max(line["thread_us"], line["replica_us"]), cores / line["total_us"])
-
-
 def publish(lines):
-    table = Table("request, `GRPC_THREADS`", "all threads (µs)", "busiest thread", "replica steps",
-                  *(f"model, {cores} cores (requests/s)" for cores in CORE_COUNTS),
-                  "limited threads: model", "measured")
+    table = Table("request, `GRPC_THREADS`", "all threads (µs)", "busiest thread", "replica steps")
     for (op, threads), line in lines.items():
-        table.add(f"{op}, {threads}", *(amount(line[field]) for field in ("total_us", "thread_us", "replica_us")),
-                  *(amount(round(ceiling(line, cores), -3)) for cores in CORE_COUNTS),
-                  amount(round(SHARE * ceiling(line), -2)),
-                  amount(round(line["limited"], -2)) if "limited" in line else "")
+        table.add(f"{op}, {threads}", *(amount(line[field]) for field in ("total_us", "thread_us", "replica_us")))
     table.publish()
 
 
@@ -116,11 +88,6 @@ def measure(programs, results, rounds, seconds):
             for leader in [*leaders.values()] * rounds * TURNS:
                 leader.run(op, seconds / TURNS)
             lines |= {(op, threads): leader.end_series() for threads, leader in leaders.items()}
-        for threads, leader in leaders.items():
-            for op in OPS if os.geteuid() == 0 and limit(leader.busy) else ():
-                lines[op, threads]["limited"] = leader.load(op, seconds=2 * seconds)["ops_per_second"]
-            for member in started[threads].members:
-                member.kill()  # so that the kernel can reserve the shares for the next
     for (op, threads), line in lines.items():
         results.add("cores", op=op, threads=threads, **line)
     publish(lines)

@@ -22,7 +22,7 @@
 #   go-client    the workloads of etcd's performance page, with etcd's Go client; needs Go
 #   across-members   put to event at a follower, and lock handovers, in paired rounds beside etcd; needs Go
 #   distant      puts of one client at a round trip of 200 ms, beside etcd; needs Go
-#   cores        CPU time per request by thread, with 1 to 8 gRPC threads, and the model for more cores
+#   cores        CPU time per request by thread, with 1 to 8 gRPC threads
 #   bulk         watch fan-out, a compaction under load, and the revocation of a large lease
 #   fleet        five emulated regions: the leader's CPU time under 100 idle mirrors and 50 services, relative to
 #                the previous release; needs root
