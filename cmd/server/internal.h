@@ -14,6 +14,7 @@
  *   events.c             tells the log and the timeline what happens to this node
  *   status.c             publishes the facts about this node
  *   report.c             once a second: what this node knows of its cluster
+ *   comparison.c         compares the members' state hashes
  *   key_browser.c        reads keys and values for the debug page
  *   watches.c            connects the streams of watches with the watch runner
  *   caretaker.c          watches the data directory and the certificates */
@@ -144,6 +145,7 @@ struct server {
 
     /* For people. */
     struct reporter reporter;
+    struct health_pairs compared_pairs;
     struct durations commits;
     struct durations applies;
     raft_id last_leader;
@@ -154,6 +156,7 @@ struct server {
     struct node_status status;              /* as last published */
     char waiting[LIFECYCLE_TEXT_BYTES_MAX]; /* node_status.waiting */
     struct node_lineage lineage;            /* likewise */
+    struct node_comparison comparison;      /* likewise */
 };
 
 /* What the server keeps with each call, in memory that comes with it: rpc_call_user(). */
@@ -246,6 +249,9 @@ void server__publish_status(void *context, const struct node_status *status);
  * it. Call it before a response leaves, because the client may ask for the status next. */
 void server__publish_progress(struct server *s);
 void server__read_status(void *context, struct node_status *ret_status); /* from any thread */
+
+/* comparison.c. With each report, before its findings are evaluated. */
+void server__compare_states(struct server *s, const struct node_report *report);
 
 /* report.c; for the rooms that answer with it */
 void server__read_report(void *context, struct node_report *ret_report);

@@ -221,6 +221,7 @@ static void steer(struct server *s, struct node_report *facts) {
         replica_set_peer_progress(s->replica, health_peer_progress(facts));
         common_format_update(&s->format, facts, s->replica, s->log_writer);
     }
+    server__compare_states(s, facts);
     report_disks(s, facts);
     members_place(s->members, facts);
     if (s->backup)

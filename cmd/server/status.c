@@ -100,6 +100,7 @@ void server__read_status(void *context, struct node_status *ret_status) {
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
     *ret_status = s->status;
     server__read_lifecycle(s, ret_status);
+    ret_status->comparison = s->comparison;
     memcpy(ret_status->peer_problem, s->reporter.peer_problem, sizeof ret_status->peer_problem);
     const struct scrubber *scrubber = s->scrubber;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);

@@ -95,6 +95,8 @@ void findings__no_repair_space(struct findings_look *look);
 void findings__snapshot_no_space(struct findings_look *look);
 void findings__disk_fills(struct findings_look *look);
 void findings__damage(struct findings_look *look);
+void findings__member_diverged(struct findings_look *look);
+void findings__cluster_diverged(struct findings_look *look);
 void findings__replaced(struct findings_look *look);
 void findings__sealed(struct findings_look *look);
 void findings__archive_shared(struct findings_look *look);

@@ -37,6 +37,16 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxDamage",             CRITICAL, ITSELF, CAUSE,    0,   0, "timeline", "",                    findings__damage,
         "let the node repair itself. If the corruption recurs, replace the disk, but only while "
         "`phalanx ok-to-stop NAME` succeeds"},
+    {"PhalanxMemberDiverged",     CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__member_diverged,
+        "if it is the leader, first run `phalanx transfer-leader`. Once `phalanx ok-to-stop NAME` succeeds, "
+        "stop it, and start it once with --rejoin, which sets its data aside and fetches the cluster's. "
+        "See docs/recovery.md#members-have-different-data"},
+    {"PhalanxClusterDiverged",    CRITICAL, ITSELF, CAUSE,   10,   0, "peers",    "",                    findings__cluster_diverged,
+        "start or reconnect any missing voter, so that a majority can name the diverged member. If none is "
+        "missing, stop the clients, and compare `phalanx scan -consistency stale -addr ADDRESS` of each "
+        "member. Save the data that you trust with `phalanx snapshot save FILE -consistency stale -addr "
+        "ADDRESS`. Then stop all servers (with Helm, set maintenance=true), run `phalanx recover FILE "
+        "-data-dir DIR -replace` on each, and start them. See docs/recovery.md#members-have-different-data"},
     {"PhalanxStartedEmpty",       CRITICAL, ITSELF, CAUSE,    0,   0, "backup",   "",                    findings__replaced,
         "stop all servers (with Helm, set maintenance=true), run `phalanx backup restore URL -cluster ID "
         "-data-dir DIR -replace` on each, and start them. That sets the current keys aside, so first "

@@ -130,7 +130,7 @@ static const struct check {
     bool is_for_livez;
     const char *failure; /* in etcd's words; NULL: the check reads, and reports why that failed */
 } checks[] = {
-    {"data_corruption", HEALTH_PROBE_ETCD_CORRUPTION, false, "alarm activated: CORRUPT"},
+    {"data_corruption", HEALTH_PROBE_ETCD_DATA_CORRUPTION, false, "alarm activated: CORRUPT"},
     {"serializable_read", HEALTH_PROBE_ETCD_SERIALIZABLE_READ, true, NULL},
     {"linearizable_read", HEALTH_PROBE_ETCD_LINEARIZABLE_READ, false, NULL},
     {"non_learner", HEALTH_PROBE_ETCD_NON_LEARNER, false, "not supported for learner"},

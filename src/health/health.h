@@ -24,6 +24,7 @@ enum health_verdict {
     HEALTH_IN_SYNC,        /* it also is not starting or shutting down */
     HEALTH_HAS_SPACE,      /* etcd's API reports no NOSPACE alarm */
     HEALTH_INTACT,         /* etcd's API reports no CORRUPT alarm */
+    HEALTH_CONSISTENT,     /* no majority of the voters is known to have other data */
     HEALTH_ACCEPTS_WRITES, /* nothing that it knows of makes a put fail */
     HEALTH_NON_LEARNER,
     /* A learner that is meant to stay one passes the next two, because no rollout waits for it. */
@@ -66,6 +67,7 @@ enum health_probe {
     HEALTH_PROBE_ETCD_HEALTH,  /* /health on the client port, after its linearizable read */
     HEALTH_PROBE_ETCD_SPACE,   /* the rest are the named checks of etcd's /health and /readyz */
     HEALTH_PROBE_ETCD_CORRUPTION,
+    HEALTH_PROBE_ETCD_DATA_CORRUPTION,
     HEALTH_PROBE_ETCD_LEADER,
     HEALTH_PROBE_ETCD_SERIALIZABLE_READ,
     HEALTH_PROBE_ETCD_LINEARIZABLE_READ,
@@ -117,6 +119,36 @@ struct health_stop {
 struct health_stop health_may_stop(const struct node_status *status,
                                    const struct node_report *report,
                                    const struct health_stop_request *request);
+
+/* ---- Whether the members have the same data -------------------------------------------------- */
+
+#define HEALTH_STATES_MAX (MEMBERS_MAX + 1)
+
+struct health_states {
+    uint32_t quorum;
+    size_t count;
+    struct health_state {
+        raft_id id;
+        bool is_voter;
+        const struct node_hashes *hashes; /* NULL: it has sent none recently */
+    } members[HEALTH_STATES_MAX];         /* this node first */
+};
+
+/* What is remembered of each pair of members. The caller zeroes it before the first comparison. */
+struct health_pairs {
+    size_t count;
+    raft_id ids[HEALTH_STATES_MAX];
+    struct health_pair {
+        raft_index compared_index; /* the newest index of which both had a hash; 0: none */
+        raft_index agreed_index;   /* the newest at which their hashes were equal; 0: none */
+        raft_index differs_from;   /* they have differed since this index; 0: they do not */
+    } of[HEALTH_STATES_MAX][HEALTH_STATES_MAX];
+};
+
+/* Compares the hashes of all members, and updates `pairs`. Only hashes of the same log index are
+ * compared, so their age and the lag of a member can delay a result, but cause no mismatch. */
+struct node_comparison health_compare(struct health_pairs *pairs,
+                                      const struct health_states *states);
 
 /* ---- Facts that follow from the membership --------------------------------------------------- */
 

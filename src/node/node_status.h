@@ -5,6 +5,7 @@
 #define PHALANX_NODE_STATUS_H
 
 #include "base/bounds.h"
+#include "node/node_comparison.h"
 #include "node/node_lineage.h"
 
 #include <stdbool.h>
@@ -100,6 +101,7 @@ struct node_status {
     uint64_t copy_missing_bytes; /* disk space that a second copy of the state lacks; 0: it fits */
     bool lacks_snapshot_space;   /* the last snapshot from a peer failed for lack of disk space */
     uint64_t damaged_records;
+    struct node_comparison comparison;
     struct node_lineage lineage;
     uint64_t uptime_ms; /* of the node, when this was published; 0: nothing is published yet */
     uint64_t age_ms;    /* since then; filled in when it is read */

@@ -7,6 +7,7 @@
  *   copies.c        the inquiry of a start, probes, and what members have held
  *   ping.c          digests and round trips
  *   told.c          findings
+ *   hashes.c        state hashes
  *   discovered.c    nodes found by gossip
  *   listed.c        the peer URLs in the member list
  *   profile.c       what nodes advertise
@@ -61,6 +62,8 @@ struct peers_peer {
     struct node_digest digest; /* the newest one received */
     uint64_t digest_ms;        /* when it came, on clock_ms(); 0: none yet */
     struct peers_told told;
+    struct node_hashes hashes; /* the newest ones received */
+    uint64_t hashes_at_ms;     /* when they came, on clock_ms(); 0: none yet */
     struct node_traffic traffic;
     bool has_profile;
     struct peers_profile profile;
@@ -160,6 +163,7 @@ enum peers_note {
     PEERS_PROFILE = 16, /* what the sender advertises (profile.c) */
     /* 17 is reserved. Before version 2.7, it carried a held index without its start. */
     PEERS_HELD = 18,   /* a disconnected member: identity, held index, start nonce (copies.c) */
+    PEERS_HASHES = 19, /* the sender's state hashes (hashes.c) */
     PEERS_TOKENS = 24, /* login tokens that are in use (auth.h) */
 };
 
@@ -216,6 +220,9 @@ void peers__take_talk(struct peers_link *link, enum peers_note note, struct byte
 /* told.c */
 void peers__take_findings(struct peers_peer *peer, struct bytes bytes);
 const struct peers_told *peers__told(const struct peers_peer *peer); /* NULL: nothing lately */
+
+/* hashes.c */
+void peers__take_hashes(struct peers_peer *peer, struct bytes bytes);
 
 /* trust.c */
 bool peers__trusts(const struct peers *peers, raft_id id);

@@ -229,6 +229,11 @@ void peers_tell(struct peers *peers, const struct node_digest *digest);
 void peers_tell_findings(struct peers *peers, const struct node_findings *findings);
 /* What another node told lately. Returns how many; the list is borrowed until the next event. */
 size_t peers_told(const struct peers *peers, raft_id id, const struct node_finding **ret_list);
+/* Send this node's state hashes to the connected peers of its cluster. Once a second. */
+void peers_tell_hashes(struct peers *peers, const struct node_hashes *hashes);
+/* The hashes that a peer sent recently, borrowed until the next event. NULL: it has sent none, as
+ * versions before 2.9 never do. */
+const struct node_hashes *peers_hashes(const struct peers *peers, raft_id id);
 /* Fill in what is known of another node: its address, connection, newest digest. */
 void peers_describe(const struct peers *peers, raft_id id, struct node_member *member);
 /* The connected peers, up to `max`; returns how many. */

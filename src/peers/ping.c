@@ -97,6 +97,8 @@ void peers__take_talk(struct peers_link *link, enum peers_note note, struct byte
         peers__profile_take(link->peer, bytes);
     else if (note == PEERS_FINDINGS)
         peers__take_findings(link->peer, bytes);
+    else if (note == PEERS_HASHES && link->handshake.state == HANDSHAKE_OPEN)
+        peers__take_hashes(link->peer, bytes);
     else if (note == PEERS_TOKENS && link->peers->config.handlers.on_tokens && shares_tokens(link))
         link->peers->config.handlers.on_tokens(link->peers->config.handlers.context, bytes);
     else if (note == PEERS_PING && !r.has_failed)

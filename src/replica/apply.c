@@ -6,6 +6,8 @@
 void replica__tell_members(struct replica *r) {
     struct raft_configuration configuration;
     enum status status = kv_machine_configuration(r->machine, &configuration);
+    r->is_state_private = status == STATUS_OK && configuration.count == 1;
+    replica__hash_note(r);
     if (status == STATUS_OK)
         r->ports->members(r->ports->context, &configuration);
     else if (status != STATUS_NOT_FOUND)
@@ -60,6 +62,7 @@ static bool step_machine(struct replica *r, const struct raft_entry *entry,
 }
 
 static void complete(struct replica *r, const struct kv_response *response) {
+    replica__hash_note(r);
     replica__lease_applied(r, response->index, response);
     if (!pending_holds(&r->pending_log, response->index))
         return;

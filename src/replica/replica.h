@@ -485,6 +485,8 @@ void replica_set_wall_time(struct replica *replica, uint64_t at_ms);
 
 /* The state after the last entry that is completely applied. Borrowed until the next run. */
 const struct kv_meta *replica_meta(const struct replica *replica);
+/* The state's hashes at recent log indexes; none for a cluster of one. Borrowed likewise. */
+const struct node_hashes *replica_hashes(const struct replica *replica);
 /* Updates the fields that applying an entry changes: indexes, revisions, counts and alarms. */
 void replica_fill_progress(const struct replica *replica, struct node_status *status);
 

@@ -74,6 +74,15 @@ def shortages_raise_alerts_but_normal_use_does_not(story):
 
 
 @test
+def different_data_raises_an_alert(story):
+    for values, *names in (
+            ({"phalanx_state_diverged": "1x20", "phalanx_state_disputed": "0x20"}, "MemberDiverged"),
+            ({"phalanx_state_diverged": "0x20", "phalanx_state_disputed": "1x20"}, "ClusterDiverged"),
+            ({"phalanx_state_diverged": "0x20", "phalanx_state_disputed": "0x20"},)):
+        expect_alerts(story, [node('job="kv"', {**LEADS, **values})], 'job="kv"', *names)
+
+
+@test
 def every_aggregation_and_join_keeps_the_cluster(_story):
     uses = re.findall(r"\b(?:on|sum|min|max|avg|count|group)(?: by)? ?\([^)]*", RULES.read_text())
     expect(uses and all("(job, namespace, cluster" in use for use in uses), uses)

@@ -15,7 +15,8 @@ expect_caught() { # plant option...
 }
 
 for plant in skip_vote_sync ack_before_sync no_truncation forget_answers recover_first_vote \
-    skip_rewrite keep_lease_times forget_commit caught_up_by_count skip_directory_sync; do
+    skip_rewrite keep_lease_times forget_commit caught_up_by_count skip_directory_sync \
+    hash_at_commit_index; do
     expect_caught $plant
 done
 for plant in copy_displaces_running copy_displaces_longer copy_is_believed copy_outruns_leader; do

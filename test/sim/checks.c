@@ -85,6 +85,7 @@ void sim_check_step(struct sim *sim, struct sim_node *node) {
     struct sim_checks *checks = sim->checks;
     sim_check_commit(checks, node);
     sim_check_state(checks, node);
+    sim_check_comparison(checks, node);
     sim_revisions_look(sim, node);
     if (sim_node_leads(node))
         sim_check_one_leader(checks, node);
@@ -110,6 +111,7 @@ void sim_check_end(struct sim *sim) {
     char *text = sim->result.failure;
     size_t capacity = sizeof sim->result.failure;
     sim_check_acked_stay(sim->checks);
+    sim_check_all_compared(sim->checks);
     bool is_sound = sim_check_once(&sim->history, keys, text, capacity) &&
                     sim_check_marks(&sim->history, text, capacity) &&
                     sim_check_linear(&sim->history, keys, text, capacity);

@@ -3,6 +3,7 @@
 #ifndef PHALANX_SIM_CHECKS_H
 #define PHALANX_SIM_CHECKS_H
 
+#include "health/health.h"
 #include "kv/kv.h"
 #include "sim/history.h"
 #include "sim/table.h"
@@ -64,6 +65,13 @@ struct sim_pace {
     raft_index due_index;
 };
 
+/* A node's part in the comparison of state hashes. */
+struct sim_comparer {
+    uint64_t due_us;
+    struct node_hashes sent;
+    struct health_pairs pairs;
+};
+
 struct sim_checks {
     struct sim *sim;
     struct sim_table leaders;   /* by term */
@@ -76,6 +84,7 @@ struct sim_checks {
     raft_index acked_most;
     const struct sim_node *acked_by;
     struct sim_pace paces[SIM_NODES_MAX];
+    struct sim_comparer comparers[SIM_NODES_MAX];
 };
 
 /* check_leader.c: "at most one leader can be elected in a given term" (thesis 3.4). */
@@ -107,6 +116,11 @@ void sim_check_not_committed(struct sim_checks *checks, const struct sim_node *n
 
 /* check_state.c: equal state at equal index. */
 void sim_check_state(struct sim_checks *checks, const struct sim_node *node);
+
+/* check_comparison.c: the servers' comparison of state hashes raises no false alarm, and it covers
+ * the last entry once the nodes are in sync. */
+void sim_check_comparison(struct sim_checks *checks, const struct sim_node *node);
+void sim_check_all_compared(struct sim_checks *checks);
 
 /* check_promise.c: nothing is said that the disk does not hold. */
 void sim_check_promise(struct sim_checks *checks, const struct sim_node *node,

@@ -12,6 +12,7 @@ static const struct plant plants[] = {
     {"skip_directory_sync", "the names of new files are not synced"},
     {"recover_truncated", "entries that the first frame truncates make a start fail"},
     {"forget_commit", "a start ignores the commit index in the log"},
+    {"hash_at_commit_index", "a state hash is compared under the commit index"},
     {"caught_up_by_count", "a member within 1,000 entries counts as caught up"},
     {"copy_displaces_running", "a copy is accepted while its original is connected"},
     {"copy_displaces_longer", "a copy is accepted although its original has acknowledged more"},

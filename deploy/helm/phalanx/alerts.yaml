@@ -40,6 +40,15 @@ groups:
         expr: increase(phalanx_store_damaged_records[1h]) > 0
         labels: {severity: critical}
         annotations: {summary: "Corrupt records were detected on disk on {{ $labels.instance }}."}
+      - alert: PhalanxMemberDiverged
+        expr: phalanx_state_diverged == 1
+        labels: {severity: critical}
+        annotations: {summary: "The data of {{ $labels.instance }} differs from that of a majority of the voters."}
+      - alert: PhalanxClusterDiverged
+        expr: max by (job, namespace, cluster) (phalanx_state_disputed) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations: {summary: "Members have different data, and no majority of the voters confirms either."}
       - alert: PhalanxStartedEmpty
         expr: phalanx_backup_has_older_cluster == 1
         labels: {severity: critical}

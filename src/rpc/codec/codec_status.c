@@ -47,6 +47,7 @@ static void map_status(struct rpc__map *m, phalanx_v1_StatusResponse *message,
     RPC__MAP(StatusResponse, learner_count, status->learner_count);
     RPC__MAP(StatusResponse, awaits_promotion, status->awaits_promotion);
     RPC__MAP(StatusResponse, is_sealed, status->lineage.is_sealed);
+    RPC__MAP(StatusResponse, is_diverged, status->comparison.is_diverged);
 }
 
 size_t rpc__status_encode(const struct node_status *status, uint8_t data[RPC__STATUS_BYTES_MAX]) {

@@ -882,6 +882,32 @@ static void learns_what_a_node_judges_to_be_wrong(void **state) {
     stop(&n);
 }
 
+static void exchanges_state_hashes_and_ignores_a_malformed_note(void **state) {
+    struct node n;
+    struct other other;
+    /* The hash 7 at index 12, and a byte of a later version. */
+    const uint8_t note[19] = {PEERS_HASHES, 1, 12, [10] = 7};
+    const uint8_t truncated[18] = {PEERS_HASHES, 2, 12, [10] = 9};
+    const uint8_t ping[9] = {PEERS_PING};
+    start(&n, *state);
+    struct peer_link *link = connects(&other, &n);
+    says(&other, link, 3, "other:1", true);
+    RUN_UNTIL(&n, peers_is_open(n.peers, OTHER));
+    assert_null(peers_hashes(n.peers, OTHER));
+    send_note(link, note, sizeof note);
+    send_note(link, truncated, sizeof truncated);
+    send_note(link, ping, sizeof ping);
+    RUN_UNTIL_SEEN(&n, &other.peer, other.peer.raw[0] == PEERS_PONG);
+    const struct node_hashes wanted = {.levels[2] = {12, 7}};
+    assert_non_null(peers_hashes(n.peers, OTHER));
+    assert_memory_equal(peers_hashes(n.peers, OTHER), &wanted, sizeof wanted);
+    peers_tell_hashes(n.peers, &wanted);
+    RUN_UNTIL_SEEN(&n, &other.peer, other.peer.raw[0] == PEERS_HASHES);
+    assert_memory_equal(other.peer.raw, note, sizeof note - 1);
+    leaves(&other);
+    stop(&n);
+}
+
 static void measures_the_way_to_a_node_and_back(void **state) {
     struct node n;
     struct other other;
@@ -1105,6 +1131,7 @@ int main(void) {
         MESH_TEST(no_more_are_found_than_there_is_room_for),
         MESH_TEST(learns_what_a_node_says_of_itself),
         MESH_TEST(learns_what_a_node_judges_to_be_wrong),
+        MESH_TEST(exchanges_state_hashes_and_ignores_a_malformed_note),
         MESH_TEST(measures_the_way_to_a_node_and_back),
     };
     return cmocka_run_group_tests(tests, set_up_all, tear_down_all);

@@ -1,0 +1,45 @@
+/* Exchanges state hashes with the other members, and publishes the result of comparing them.
+ * Nothing acts on that result, so a false alarm cannot cost the quorum. */
+#include "server/internal.h"
+
+static struct health_states states_of(const struct server *s, const struct node_report *report) {
+    struct health_states states = {.count = report->member_count, .quorum = report->quorum};
+    for (size_t i = 0; i < report->member_count; i++) {
+        const struct node_member *member = &report->members[i];
+        states.members[i] = (struct health_state){
+            .id = member->identity,
+            .is_voter = member->is_voter,
+            .hashes = member->is_self ? replica_hashes(s->replica)
+                                      : peers_hashes(s->peers, member->identity)};
+    }
+    return states;
+}
+
+/* NULL: all hashes are equal. */
+static const struct node_difference *first_difference(const struct node_comparison *comparison) {
+    if (comparison->diverged_count > 0)
+        return &comparison->diverged[0];
+    return comparison->is_disputed ? &comparison->disputed[0] : NULL;
+}
+
+/* The log records every difference, also one that ends before its alert is raised. */
+static void log_change(const struct node_comparison *was, const struct node_comparison *is) {
+    const struct node_difference *difference = first_difference(is);
+    if (difference && !first_difference(was))
+        log_error("state hash mismatch: members have different data; run `phalanx doctor`",
+                  log_u64("index", difference->index));
+    else if (!difference && first_difference(was))
+        log_info("the state hashes of the reachable members match again");
+}
+
+void server__compare_states(struct server *s, const struct node_report *report) {
+    if (!s->replica)
+        return;
+    peers_tell_hashes(s->peers, replica_hashes(s->replica));
+    const struct health_states states = states_of(s, report);
+    const struct node_comparison comparison = health_compare(&s->compared_pairs, &states);
+    log_change(&s->comparison, &comparison);
+    CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
+    s->comparison = comparison;
+    CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
+}
