@@ -141,6 +141,8 @@ if(uncovered)
   message(FATAL_ERROR "test/schedule/quick.txt has no case from these areas: ${uncovered}")
 endif()
 
+phalanx_python_test(planted/divergence planted planted/divergence.py)
+
 # One round on this build's server. `make stress` runs longer, on a server with sanitizers.
 phalanx_python_test(stress/api stress stress/api_stress.py --seconds 0 --seed 1)
 phalanx_python_test(stress/heap stress stress/heap_test.py)

@@ -58,6 +58,7 @@ def an_unplanned_exit_fails_the_test(story):
             ("signalled_server(story, signal.SIGKILL).kill()", "died of SIGKILL"),
             ("signalled_server(story, signal.SIGTERM).terminate()", "exited with status 0"),
             ("(story.directory / 'a.log').write_text('x.c:1: CHECK failed: y')", "a.log: CHECK failed"),
+            ("(story.directory / 'a.log').write_text('state hash mismatch: y')", "a.log: state hash mismatch"),
             ("story.at_end(lambda: 1 / 0)", "the cleanup raised")):
         status, line = run_case(story, body)
         expect(status == 1 and line.startswith("FAILED") and reason in line, body, status, line)

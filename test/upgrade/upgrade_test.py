@@ -13,6 +13,7 @@ from support import expect, main, test  # noqa: E402
 from support.backup import Archive, now, wait_until_archived  # noqa: E402
 from support.client import insist  # noqa: E402
 from support.copies import copy_of, expect_serving, expect_stopped  # noqa: E402
+from support.divergence import expect_compared  # noqa: E402
 from support.history import Clients, History  # noqa: E402
 from support.mesh import Mesh  # noqa: E402
 from support.proto import cluster as messages  # noqa: E402
@@ -108,6 +109,7 @@ def clients_do_not_notice_an_upgrade(story):
     expect(insist(lambda: etcd_members(order[0])) == members, "IDs or URLs have changed")
     story.say(history)
     history.expect_all_well(cluster)
+    expect_compared(cluster)
 
 
 @test
@@ -163,6 +165,7 @@ def each_version_takes_snapshots_of_the_other(story):
     miss_what_the_log_keeps(cluster, first)
     change_version(cluster, second, SERVER)
     miss_what_the_log_keeps(cluster, last)
+    expect_compared([first, second])
 
 
 @test

@@ -3,13 +3,15 @@
 
 import itertools
 import os
+import re
 import shutil
 import subprocess
 import time
 
 import histories
 from member import BIN, ETCD, IS_3_4
-from support import NotApplicable, expect, main, test
+from support import NotApplicable, bulk, expect, main, test
+from support.as_etcd import request
 from support.contents import call, contents, expect_equal, files_of
 from support.etcd_member import bootstrap, grow
 from support.scene import ask
@@ -303,6 +305,36 @@ def history_users_and_leases_continue_with_tls_and_a_separate_wal(story):
         client = member.client()
         expect_equal(contents(client, **histories.as_root(client)), before, member.name)
     expect("permission denied" in ask(client, 'ann:a@KV/Put key:"z"'))
+
+
+@test
+def compactions_at_different_stages_cause_no_state_hash_mismatch(story):
+    """The first member removes one version per batch, so it has the same log as the others, and more versions."""
+    usage = subprocess.run([ETCD, "--help"], capture_output=True, text=True, check=False)
+    is_stable = "--compaction-batch-limit" in usage.stdout + usage.stderr
+    slow_flag = "compaction_batch_limit" if is_stable else "experimental_compaction_batch_limit"
+    slow, *others = members = bootstrap(Member(story, "a", **{slow_flag: 1}), Member(story, "b"), Member(story, "c"))
+    client = others[0].wait_for_writes().client()
+    for _ in range(60):
+        revision = bulk.put_all(client, range(64), value=b"v").header.revision
+    bulk.call(client, "Compact", revision=revision)
+    for member in others:
+        member.wait_for_log("finished scheduled compaction", 60)
+    acknowledged = put(slow, "last")
+    wait_until(lambda: len({member.etcd_status().raftAppliedIndex for member in members}) == 1, 60, "equal logs")
+    kill_all(members)
+    expect("finished scheduled compaction" not in slow.log(), "its compaction has ended too early")
+    switch_all(members)
+    expect_members(members)
+    for member in members:
+        expect_keys(member, acknowledged)
+    index = max(member.etcd_status().raftAppliedIndex for member in members)
+
+    def compared_index(member):
+        metrics = request(member.metrics_port, "/metrics")[1]
+        return int(re.search(r"(?m)^phalanx_state_compared_index (\d+)", metrics)[1])
+    wait_until(lambda: all(compared_index(member) >= index for member in members), 60, "the comparison")
+    expect([member.probe("/readyz/data_corruption") for member in members] == [200] * 3)
 
 
 @test

@@ -1,5 +1,5 @@
-/* Two bugs for the validators to catch. The linker puts these functions between the server's own
- * (--wrap), and PHALANX_PLANT chooses one. */
+/* Two bugs for the validators to catch, and one for test/planted/divergence.py. The linker puts
+ * these functions between the server's own (--wrap), and PHALANX_PLANT chooses one. */
 #include "base/plant.h"
 #include "kv/change.h"
 
@@ -10,12 +10,16 @@
 __typeof__(kv__change_put) __real_kv__change_put, __wrap_kv__change_put;
 __typeof__(kv_machine_history) __real_kv_machine_history, __wrap_kv_machine_history;
 
-/* All members acknowledge the same puts without storing them, so their hashes still agree. */
+/* With lose_write, all members acknowledge the same puts without storing them, so their hashes
+ * still agree. */
 enum status __wrap_kv__change_put(struct kv_machine *m, struct kv_changes *changes,
                                   const struct kv_put *put) {
     if (PLANTED(lose_write) && kv__crc32c(0, put->value) % ONE_IN == 0)
         return STATUS_OK;
-    return __real_kv__change_put(m, changes, put);
+    struct kv_put applied = *put;
+    if (PLANTED(misapply_put) && bytes_equal(put->value, bytes_of_text("port=5432")))
+        applied.value = bytes_of_text("port=5433");
+    return __real_kv__change_put(m, changes, &applied);
 }
 
 enum status __wrap_kv_machine_history(struct kv_machine *m, int64_t from, size_t bytes_max,

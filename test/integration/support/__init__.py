@@ -35,7 +35,8 @@ PHALANX_ROUNDS for the long run.
 
 A server's exit fails the test, unless the test caused it with kill() or terminate(), or waited for it
 with exit_status(). A crash always does, unless the test sets `story.plans_crash` or, for a crash on
-files that it corrupts, `story.plans_corruption`.
+files that it corrupts, `story.plans_corruption`. So does a state hash mismatch between members, unless
+it sets `story.plans_divergence`.
 
 PHALANX_SERVER and PHALANX_CLI name the binaries; the default is build/bin or build/check/bin, whichever
 was built last. Start servers from the script's main thread: they die with it. Everything listens on

@@ -11,6 +11,8 @@ STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT, signal.SIGPWR)
 FATAL_SIGNAL = re.compile(rb"fatal signal; this process exits.*|CHECK failed: .*|ERROR: \w+Sanitizer.*")
 # A server that crashes inside LMDB restarts in the same process, so only its log shows the crash.
 RESTART_AFTER_CRASH = re.compile(rb"found a corrupt page; this node restarts.*")
+# Members have different data, or their comparison has raised a false alarm.
+STATE_MISMATCH = re.compile(rb"state hash mismatch: .*")
 
 
 def is_crash(status):

@@ -56,6 +56,11 @@ class Links:
         for source, target in self._pairs(sources, targets):
             self._ask("limit", source, target, 8000)
 
+    def garble(self, sources, targets, old, new):
+        """The word `old` arrives as `new`, as after a bit error that TCP's checksum has missed."""
+        for source, target in self._pairs(sources, targets):
+            self._ask("garble", source, target, old, new)
+
     def heal(self, sources, targets):
         """Between these and those, both ways: open and as fast as can be."""
         for source, target in self._pairs(sources, targets):

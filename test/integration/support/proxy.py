@@ -10,6 +10,7 @@ Commands come on stdin, a line each; each is answered by a line on stdout:
     delay SOURCE TARGET MS       it takes so much longer. Answer: ok
     limit SOURCE TARGET BYTES    a larger piece holds its connection up, like a packet above the
                                  path's MTU. 0: no limit. Answer: ok
+    garble SOURCE TARGET OLD NEW the word OLD arrives as NEW, which has the same length. Answer: ok
 
 In a hole nothing arrives, and nothing is lost: as by TCP, it arrives when the link is open again,
 if both ends still want it. A new connection waits until both directions are open. A cut resets what
@@ -123,6 +124,8 @@ class Pipe:
         except BlockingIOError:
             return
         self.is_ended = not data
+        if garbling := self.network.garblings.get(self.way):
+            data = data.replace(*garbling)
         delay = self.network.delays.get(self.way, 0)
         self.queue.append((now + delay, data))
         self.queued += len(data)
@@ -244,6 +247,7 @@ class Network:
         self.states = {}  # (source, target): hole or cut; else open
         self.delays = {}  # (source, target): seconds
         self.limits = {}  # (source, target): bytes
+        self.garblings = {}  # (source, target): (old bytes, new bytes)
         self.connections = set()
         self.timers = []  # (when, a number that orders, connection)
         self.timer_count = 0
@@ -302,13 +306,18 @@ class Network:
         self.tend_all()
         return "ok"
 
+    def garble(self, source, target, old, new):
+        self.garblings[source, target] = old.encode(), new.encode()
+        return "ok"
+
     def tend_all(self):
         for connection in list(self.connections):
             connection.tend()
 
     def obey(self, line):
         name, *arguments = line.split()
-        commands = {"listen": self.listen, "link": self.link, "delay": self.delay, "limit": self.limit}
+        commands = {"listen": self.listen, "link": self.link, "delay": self.delay, "limit": self.limit,
+                    "garble": self.garble}
         print(commands[name](*arguments), flush=True)
 
     # ---- The loop

@@ -162,6 +162,7 @@ class Story:
         self.servers = []
         self.plans_crash = False  # the test makes a server die of a fatal signal
         self.plans_corruption = False  # the test corrupts files, on which LMDB may crash
+        self.plans_divergence = False  # the test gives members different data
         self._processes = []
         self._ends = []  # undone in reverse order
 
@@ -181,12 +182,15 @@ class Story:
         return process
 
     def unplanned_exits(self):
-        """The logs also show the crashes of servers that a script or a shell has started."""
+        """The logs also show the crashes of servers that a script or a shell has started, and state hash
+        mismatches."""
         found = [f"{name} {process.describe_exit()}" for name, process in self._processes
                  if process.has_failed() and not (self.plans_crash and exits.is_crash(process.returncode))]
         patterns = [] if self.plans_crash else [exits.FATAL_SIGNAL]
         if not self.plans_corruption:
             patterns.append(exits.RESTART_AFTER_CRASH)
+        if not self.plans_divergence:
+            patterns.append(exits.STATE_MISMATCH)
         for depth in range(3):
             for log in self.directory.glob("*/" * depth + "*.log"):
                 if log.parent.name != "log" and log.is_file() and (crash := exits.crash_in(log.read_bytes(), patterns)):

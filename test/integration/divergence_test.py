@@ -1,0 +1,178 @@
+#!/usr/bin/env python3
+"""Members notice when their data differs, `doctor` prints a repair that works, and equal data raises no alarm.
+
+Every test of the suite fails on a state hash mismatch that it has not planned (support/story.py)."""
+
+import urllib.error
+import urllib.request
+
+from support import bulk, exits, expect, main, test
+from support.cluster import STEADY
+from support.divergence import (
+    CLUSTER_ALERT,
+    VALUE,
+    WRONG_VALUE,
+    alerts,
+    expect_compared,
+    expect_reported,
+    problems,
+    repair_member,
+    run_advised,
+)
+from support.story import wait_until
+
+SHORT_LOG = {"LOG_KEEP_ENTRIES": 10, "STATE_FLUSH_MS": 50}
+
+
+def garble_put(story, cluster, wrong_values):
+    """Puts a key whose value changes on its way to these followers."""
+    story.plans_divergence = True
+    for node, value in wrong_values.items():
+        cluster.links.garble([cluster.leader().name], [node.name], VALUE, value)
+    cluster.leader().put("config", VALUE)
+    for node, value in wrong_values.items():
+        wait_until(lambda node=node: node.client().get("config", stale=True).found, 60, "the put")
+        expect(node.client().get("config", stale=True).value == value.encode())
+        cluster.links.garble([cluster.leader().name], [node.name], VALUE, VALUE)
+
+
+def expect_value(cluster):
+    expect([node.client().get("config", stale=True).value for node in cluster] == [VALUE.encode()] * len(cluster.nodes))
+
+
+def probe(node, path):
+    """The HTTP status of one of etcd's probes."""
+    try:
+        with urllib.request.urlopen(f"http://{node.address}{path}", timeout=60) as response:
+            return response.status
+    except urllib.error.HTTPError as error:
+        return error.code
+
+
+@test
+def an_idle_follower_is_named_everywhere_and_repaired(story):
+    cluster = story.cluster(3, **STEADY).start()
+    odd = cluster.others(cluster.leader())[0]
+    garble_put(story, cluster, {odd: WRONG_VALUE})
+    expect_reported(story, cluster, odd)
+    for node in cluster:
+        is_odd = node is odd
+        expect(node.metric("phalanx_state_diverged") == is_odd and node.metric("phalanx_state_disputed") == 0)
+        expect(probe(node, "/readyz/data_corruption") == (503 if is_odd else 200))
+        expect(story.cli("health", "-addr", node.address).status == (1 if is_odd else 0))
+        liveness = probe(node, "/livez"), probe(node, "/health?serializable=true"), node.http("/health")[0]
+        expect(liveness == (200, 200, 200), "a supervisor would restart", node.name)
+        expect(exits.STATE_MISMATCH.search(node.log().encode()), "the harness would miss a false alarm")
+    odd.terminate()
+    odd.start()
+    repair_member(story, cluster, odd, expect_reported(story, cluster, odd))
+    expect_value(cluster)
+    expect(probe(odd, "/readyz/data_corruption") == 200)
+
+
+@test
+def a_leader_is_named_under_load_after_the_key_is_overwritten(story):
+    cluster = story.cluster(3, **STEADY, **SHORT_LOG).start()
+    odd, other = cluster.others(cluster.leader())
+    garble_put(story, cluster, {odd: WRONG_VALUE})
+    other.put("config", VALUE)
+    expect(story.cli("transfer-leader", odd.name, "-addr", other.address).status == 0)
+    cluster.leader(among=[odd])
+    ledger = story.ledger()
+    load = story.load(other, ledger, writers=1)
+    load.wait_for(50)
+    problem = expect_reported(story, cluster, odd)
+    load.stop()
+    repair_member(story, cluster, odd, problem)
+    cluster.wait_level()
+
+
+def repair_dispute(story, cluster, trusted):
+    wait_until(lambda: all(alerts(node) == {(CLUSTER_ALERT, "")} for node in cluster), 60, "the alert")
+    for node in cluster:
+        expect(node.metric("phalanx_state_disputed") == 1 and probe(node, "/readyz/data_corruption") == 200)
+    [problem] = problems(story, trusted, CLUSTER_ALERT)
+    expect(problem["severity"] == "critical", problem)
+    scans = {node: run_advised(story, problem, "scan", node, ADDRESS=node.address).out for node in cluster}
+    expect([node for node in cluster if VALUE in scans[node]] == [trusted], scans)
+    path = story.directory / "trusted.snap"
+    done = run_advised(story, problem, "snapshot save", trusted, FILE=path, ADDRESS=trusted.address)
+    expect(done.status == 0, done)
+    for node in cluster:
+        expect(node.terminate() == 0)
+    for node in cluster:
+        expect((done := run_advised(story, problem, "recover", node, FILE=path, DIR=node.data_dir)).status == 0, done)
+    cluster.start()
+    expect_compared(cluster)
+    expect_value(cluster)
+
+
+@test
+def three_different_states_are_repaired_from_a_follower(story):
+    cluster = story.cluster(3, **STEADY).start()
+    trusted = cluster.leader()
+    first, second = cluster.others(trusted)
+    garble_put(story, cluster, {first: WRONG_VALUE, second: "port=5434"})
+    expect(story.cli("transfer-leader", first.name, "-addr", first.address).status == 0)
+    repair_dispute(story, cluster, trusted)
+
+
+@test
+def two_voters_that_differ_are_repaired(story):
+    cluster = story.cluster(2, **STEADY).start()
+    trusted = cluster.leader()
+    garble_put(story, cluster, {cluster.others(trusted)[0]: WRONG_VALUE})
+    repair_dispute(story, cluster, trusted)
+
+
+@test
+def a_returning_voter_decides_a_dispute(story):
+    cluster = story.cluster(3, **STEADY).start()
+    odd, absent = cluster.others(cluster.leader())
+    absent.terminate()
+    garble_put(story, cluster, {odd: WRONG_VALUE})
+    [problem] = wait_until(lambda: problems(story, odd, CLUSTER_ALERT), 60, "the alert")
+    expect(problem["action"].startswith("start or reconnect any missing voter"), problem)
+    absent.start()
+    expect_reported(story, cluster, odd)
+
+
+@test
+def large_entries_compactions_defragmentations_and_snapshots_raise_no_alarm(story):
+    cluster = story.cluster(3, **STEADY, **SHORT_LOG).start()
+    leader = cluster.leader()
+    absent, other = cluster.others(leader)
+    client = leader.client()
+    absent.kill()
+    missed = leader.status().last_index + 1
+    load = story.load(leader, story.ledger(), writers=1, value_bytes=(0, 100))
+    bulk.fill(client, 40000)
+    revision = bulk.call(client, "DeleteRange", **bulk.PREFIX).header.revision
+    leader.wait_for_status(lambda status: status.first_index > missed, 60, "that the log is cut")
+    absent.start(seconds=60).wait_for_log('msg="snapshot installed"', 60)
+    expect_compared(cluster)
+    bulk.call(client, "Compact", revision=revision)
+    for command in (["defrag"], ["snapshot", "save", story.directory / "saved.snap"]):
+        expect((done := story.cli(*command, "-addr", other.address, "-timeout", "120s")).status == 0, done)
+        expect_compared(cluster)
+    load.stop()
+    expect_compared(cluster)
+
+
+@test
+def a_restore_on_each_host_raises_no_alarm(story):
+    source, path = story.server().start(), story.directory / "saved.snap"
+    source.put("config", VALUE)
+    expect(story.cli("snapshot", "save", path, "-addr", source.address).status == 0)
+    source.terminate()
+    cluster = story.cluster(3)
+    for node in cluster:
+        expect(story.cli("snapshot", "restore", path, "-data-dir", node.data_dir).status == 0)
+    cluster.slow(300)  # prolongs the time in which members have only the restored state
+    cluster.start()
+    expect_compared(cluster)
+    expect_value(cluster)
+
+
+if __name__ == "__main__":
+    main()
