@@ -1,32 +1,19 @@
 #!/usr/bin/env python3
 """The leader's upkeep of a continuous backup: bases, pruning, merging and verification."""
 
-import struct
 import subprocess
 import threading
 import time
 
 from support import expect, main, test
-from support.backup import (SHIFTED_CLOCK, Archive, progress, put, start, take_base, wait_for_warning,
+from support.backup import (SHIFTED_UPTIME, Archive, Clock, progress, put, start, take_base, wait_for_warning,
                             wait_until_archived)
-from support.preload import preloading
 from support.s3 import Bucket
 from support.shell import Shell
 from support.story import wait_until
 
 MIB = 1 << 20
 DENIED = (403, "AccessDenied")
-
-# The kernel's clock does not jump, so absolute timers are translated back to it, or they would fire that much later.
-SHIFTED_UPTIME = SHIFTED_CLOCK.replace("CLOCK_REALTIME", "CLOCK_BOOTTIME") + """
-#include <sys/timerfd.h>
-int timerfd_settime(int fd, int flags, const struct itimerspec *shifted, struct itimerspec *old) {
-    struct itimerspec real = *shifted;
-    long shift = *shift_s;
-    if ((flags & TFD_TIMER_ABSTIME) && real.it_value.tv_sec > shift) real.it_value.tv_sec -= shift;
-    return syscall(SYS_timerfd_settime, fd, flags, &real, old);
-}
-"""
 
 
 def names(bucket, kind):
@@ -178,12 +165,9 @@ def a_corrupt_segment_is_found_behind_a_newer_base(story):
 @test
 def bases_and_pruning_go_on_after_an_idle_base_and_a_restart(story):
     """The monotonic clock jumps, in place of 15 idle minutes."""
-    archive, clock = Archive(story, BACKUP_RETENTION="2s"), story.directory / "uptime-shift"
-    clock.write_bytes(bytes(8))
-    preload = preloading(story, SHIFTED_UPTIME)
-    server = put(start(story, archive, STATE_FLUSH_MS=100, CLOCK_SHIFT=clock, **preload), "a")
-    with clock.open("r+b") as file:
-        file.write(struct.pack("l", 900))
+    archive, clock = Archive(story, BACKUP_RETENTION="2s"), Clock(story, SHIFTED_UPTIME)
+    server = put(start(story, archive, STATE_FLUSH_MS=100, **clock.settings), "a")
+    clock.shift(900)
     take_base(server)
     idle_bases = set(archive.files("base"))
     server.kill()

@@ -40,6 +40,17 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 }
 """
 
+# The kernel's clock does not jump, so absolute timers are translated back to it, or they would fire that much later.
+SHIFTED_UPTIME = SHIFTED_CLOCK.replace("CLOCK_REALTIME", "CLOCK_BOOTTIME") + """
+#include <sys/timerfd.h>
+int timerfd_settime(int fd, int flags, const struct itimerspec *shifted, struct itimerspec *old) {
+    struct itimerspec real = *shifted;
+    long shift = *shift_s;
+    if ((flags & TFD_TIMER_ABSTIME) && real.it_value.tv_sec > shift) real.it_value.tv_sec -= shift;
+    return syscall(SYS_timerfd_settime, fd, flags, &real, old);
+}
+"""
+
 
 def long_test(function):
     """Only for `make backup-faults`."""
@@ -47,12 +58,12 @@ def long_test(function):
 
 
 class Clock:
-    """The wall clock of the servers that have these settings."""
+    """The wall clock, or with SHIFTED_UPTIME the monotonic clock, of the servers that have these settings."""
 
-    def __init__(self, story):
+    def __init__(self, story, source=SHIFTED_CLOCK):
         self.path = story.directory / "clock-shift"
         self.path.write_bytes(bytes(8))
-        self.settings = {**preloading(story, SHIFTED_CLOCK), "CLOCK_SHIFT": self.path}
+        self.settings = {**preloading(story, source), "CLOCK_SHIFT": self.path}
 
     def shift(self, seconds):
         with self.path.open("r+b") as file:
