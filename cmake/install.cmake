@@ -29,8 +29,9 @@ install(DIRECTORY proto/phalanx proto/etcd DESTINATION share/phalanx/proto FILES
 install(FILES README.md CHANGELOG.md SECURITY.md LICENSE deploy/phalanx.env
   DESTINATION share/doc/phalanx)
 install(DIRECTORY docs DESTINATION share/doc/phalanx
-  FILES_MATCHING PATTERN *.md PATTERN *.png PATTERN main.go PATTERN go.mod PATTERN go.sum
-  PATTERN docs/examples/go/phalanx EXCLUDE)
+  FILES_MATCHING PATTERN *.md PATTERN *.png PATTERN client.py PATTERN client.js
+  PATTERN main.go PATTERN go.mod PATTERN go.sum
+  PATTERN docs/examples/*/phalanx EXCLUDE PATTERN node_modules EXCLUDE)
 
 # The unit names the programs where they are installed, which is known only then.
 install(CODE "

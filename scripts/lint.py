@@ -26,6 +26,8 @@ CONFIG = ROOT / "scripts/lint"
 TOOLS = ROOT / "build/lint"
 PASSED = TOOLS / "passed"
 EXEMPT = CONFIG / "exempt.txt"
+GO_EXAMPLE = Path("docs/examples/go")
+EXAMPLE_PROTO = "phalanx/v1/kv.proto"
 FOLDERS = [".ci", "cmake", "cmd", "deploy", "docs", "proto", "scripts", "src", "test", "third_party"]
 
 Command = list[str | Path]
@@ -116,13 +118,23 @@ def c_commands(files: list[str]) -> list[Command]:
             for file, stamp in stamps.items() if not stamp.exists()]
 
 
+def python_stubs() -> Path:
+    """The types of the messages that the Python example imports."""
+    stubs = TOOLS / "stubs"
+    stubs.mkdir(parents=True, exist_ok=True)
+    output_of("protoc", "-Iproto", f"--pyi_out={stubs}", EXAMPLE_PROTO)
+    stub = stubs / EXAMPLE_PROTO.replace(".proto", "_pb2.pyi")
+    stub.write_text("# mypy: ignore-errors\n" + stub.read_text())  # protoc's output fails --strict
+    return stubs
+
+
 def python_commands(files: list[str]) -> list[Command]:
     venv = python_tools()
     commands: list[Command] = [
         [venv / "bin/ruff", "check", "--no-cache", "--config", CONFIG / "ruff.toml", *files],
     ]
     if sources := [file for file in files if not file.startswith("test/")]:
-        commands.append([venv / "bin/mypy", "--strict", "--follow-imports=silent",
+        commands.append(["env", f"MYPYPATH={python_stubs()}", venv / "bin/mypy", "--strict", "--follow-imports=silent",
                          "--scripts-are-modules", f"--cache-dir={TOOLS}/mypy", *sources])
     return commands
 
@@ -131,9 +143,20 @@ def shell_commands(files: list[str]) -> list[Command]:
     return [["shellcheck", "--external-sources", "--source-path=SCRIPTDIR", *files]]
 
 
+def with_generated_code(go: Path, example: Path) -> Path:
+    """A copy of the Go example, with the code that its users generate."""
+    copy = shutil.copytree(example, TOOLS / "go-example", dirs_exist_ok=True)
+    plugins = [f"--plugin={name}={output_of(go, '-C', copy, 'tool', '-n', name)[-1]}"
+               for name in ("protoc-gen-go", "protoc-gen-go-grpc")]
+    output_of("protoc", "-Iproto", *plugins, f"--go_out={copy}", f"--go-grpc_out={copy}", EXAMPLE_PROTO)
+    return copy
+
+
 def go_commands(files: list[str]) -> list[Command]:
     go = Path(output_of("test/foreign/tools.sh", "go")[-1]) / "go"
-    return [[go, "-C", package, "vet", "."] for package in {Path(file).parent for file in files}]
+    packages = {Path(file).parent for file in files}
+    return [[go, "-C", with_generated_code(go, package) if package == GO_EXAMPLE else package, "vet", "."]
+            for package in packages]
 
 
 def proto_commands(_files: list[str]) -> list[Command]:

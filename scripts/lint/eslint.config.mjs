@@ -4,5 +4,5 @@ import globals from "globals";
 export default [
   js.configs.recommended,
   { files: ["src/**"], languageOptions: { globals: globals.browser } },
-  { files: ["scripts/**", "test/**"], languageOptions: { globals: globals.node } },
+  { files: ["docs/**", "scripts/**", "test/**"], languageOptions: { globals: globals.node } },
 ];

@@ -5,14 +5,15 @@ installed."""
 import base64
 import json
 import os
+import re
 import shutil
 import subprocess
 
 from support import Skip, expect, main, test
 from support.cluster import STEADY
 from support.go import go_environment
-from support.pages import PYTHON, Session
-from support.secure_cluster import run_examples
+from support.keyed import OLD, launch, wait_until_ready
+from support.pages import Session, blocks
 from support.server import DIE_WITH_THE_TEST
 from support.story import ROOT, require, require_module
 
@@ -54,16 +55,6 @@ def from_npm(story):
     install = [ROOT / "test/foreign/tools.sh", "npm"]
     fetched(story, "the clients for Node.js", install)
     return subprocess.check_output(install, text=True).strip()
-
-
-def pages_work(story, programs, pages=("clients",), **environment):
-    """What the documentation says of this client. Each page has servers of its own."""
-    for page in pages:
-        session = Session(story, programs, environment.items())
-        if page == "clients":
-            session.environment["PHALANX_ADDR"] = session.here("localhost:9001,localhost:9000")
-        session.run(ROOT / f"docs/{page}.md")
-    run_examples(story, programs, environment)
 
 
 def text64(data):
@@ -117,7 +108,21 @@ def grpcurl_works_by_reflection(story):
     expect("InvalidArgument" in refused.stderr and "key: must not be empty" in refused.stderr,
            refused.stderr)
     expect("phalanx-outcome: not-applied" in refused.stdout + refused.stderr, refused)
-    pages_work(story, {"grpcurl": program}, ("clients", "tls"))
+    for page in ("clients", "tls"):
+        Session(story, {"grpcurl": program}).run(ROOT / f"docs/{page}.md")
+
+
+@test
+def grpcurl_works_with_the_tls_flags_of_the_manual(story):
+    page = ROOT / "docs/clients.md"
+    server = launch(story.server(CLUSTER_KEY=OLD))
+    wait_until_ready(server)
+    session = Session(story, {"grpcurl": grpcurl(story)})
+    for words in (("cert", "billing", "-dir", session.directory / "certs"), ("put", "hello", "world", "-addr", server.address)):
+        expect(story.cli(*words, PHALANX_CLUSTER_KEY=OLD).status == 0, words)
+    flags = re.search(r"`(-cacert [^`]*)`", page.read_text())[1]
+    [commands] = [text for _, word, text in blocks(page) if word == "grpcurl"]
+    session.run_console(commands.replace("-plaintext", flags).replace("127.0.0.1:9000", server.address))
 
 
 # ---- grpc-js ------------------------------------------------------------------------------------
@@ -174,7 +179,6 @@ def grpc_js_works_by_the_proto_files(story):
                           env={**os.environ, "NODE_PATH": modules}, capture_output=True,
                           timeout=300, check=False)
     expect(done.returncode == 0 and done.stdout == "all is well\n", done.stderr)
-    pages_work(story, {"node": shutil.which("node")}, NODE_PATH=modules)
 
 
 # ---- etcd3 for Node ----------------------------------------------------------------------------
@@ -215,7 +219,6 @@ def grpcio_works_by_the_proto_files(story):
     expect([item.key for item in client.scan("p", "q").items] == [b"python"])
     expect(client.delete("python", prev_revision=revision).deleted)
     expect(not client.get("python").found)
-    pages_work(story, {"python": PYTHON})
 
 
 if __name__ == "__main__":

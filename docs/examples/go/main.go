@@ -1,40 +1,50 @@
-// A client of a Phalanx cluster in Go: one put and one get, which survive the death of any node.
+// A Phalanx client to copy into your program. It fails over, and applies each write once.
 //
-//	go run . 127.0.0.1:9000,127.0.0.1:9001,127.0.0.1:9002
+//	go install tool
+//	protoc -I proto --go_out=. --go-grpc_out=. phalanx/v1/kv.proto
+//	go build -o client .
+//	printf 'put app/color blue\nincrement app/visits\n' | ./client
+//	./client watch app/
 //
-// Without an argument it uses PHALANX_ADDR. PHALANX_TLS_CA, PHALANX_TLS_CERT and PHALANX_TLS_KEY
-// name the files for mutual TLS.
-//
-// The code in phalanx/v1 is generated from the protos. In this folder, with protoc installed:
-//
-//	go install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
-//	go install google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.0
-//	protoc -I ../../../proto --go_out=. --go-grpc_out=. phalanx/v1/kv.proto
+// The first command installs protoc's plugins, so Go's bin folder must be in PATH. PHALANX_ADDR lists
+// the nodes. PHALANX_TLS_CA, PHALANX_TLS_CERT and PHALANX_TLS_KEY name the files for mutual TLS.
 package main
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log"
-	"math/rand"
+	"math"
+	"math/rand/v2"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/resolver"
-	"google.golang.org/grpc/resolver/manual"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	phalanxv1 "example.com/phalanx-client/phalanx/v1"
+	pb "example.com/phalanx-client/phalanx/v1"
 )
 
-// Every node's certificate has the name phalanx.internal, whatever the node's address.
+const (
+	attemptTimeout = 5 * time.Second
+	writesPerID    = 256 // after an idle hour, the cluster refuses a higher sequence
+)
+
 func transportCredentials() (credentials.TransportCredentials, error) {
 	if os.Getenv("PHALANX_TLS_CA") == "" {
 		return insecure.NewCredentials(), nil
@@ -49,77 +59,262 @@ func transportCredentials() (credentials.TransportCredentials, error) {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
+	// Every node's certificate has this name.
 	return credentials.NewTLS(&tls.Config{
 		ServerName: "phalanx.internal", RootCAs: roots, Certificates: []tls.Certificate{own},
 	}), nil
 }
 
-// Any node takes any request, so gRPC may use whichever of them it reaches.
-func dial(addresses string) (*grpc.ClientConn, error) {
-	var state resolver.State
-	for _, address := range strings.Split(addresses, ",") {
-		state.Addresses = append(state.Addresses, resolver.Address{Addr: address})
-	}
-	nodes := manual.NewBuilderWithScheme("phalanx")
-	nodes.InitialState(state)
+func connect(address string) (*grpc.ClientConn, error) {
 	transport, err := transportCredentials()
 	if err != nil {
 		return nil, err
 	}
-	return grpc.NewClient("phalanx:///", grpc.WithResolvers(nodes),
-		grpc.WithTransportCredentials(transport))
+	return grpc.NewClient(address, grpc.WithTransportCredentials(transport),
+		// Only pings reveal a host that has lost power.
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: attemptTimeout}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: attemptTimeout}),
+		// A large delete is one watch response.
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+		// If a name stands for several nodes, pick one at random.
+		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"pick_first": {"shuffleAddressList": true}}]}`))
 }
 
-// Tries again while a node or the leader is being replaced.
-func insist(ctx context.Context, call func(context.Context) error) error {
+func isSessionLost(err error) bool {
+	return strings.HasPrefix(status.Convert(err).Message(), "request_id:")
+}
+
+// Aborted usually means that the leader changed. A broken connection can give any of the last three codes.
+func isTransient(err error) bool {
+	failure, isFromGRPC := status.FromError(err)
+	return isFromGRPC && !isSessionLost(err) && slices.Contains([]codes.Code{
+		codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted, codes.Aborted,
+		codes.Canceled, codes.Internal, codes.Unknown,
+	}, failure.Code())
+}
+
+func pauseAfter(err error) {
+	log.Println("trying the next node after", err)
+	time.Sleep(100*time.Millisecond + rand.N(400*time.Millisecond))
+}
+
+// Client may be shared by goroutines. Its methods retry until their context ends. After an error, a
+// write may have been applied.
+type Client struct {
+	Addresses []string
+
+	mutex       sync.Mutex
+	conn        *grpc.ClientConn
+	connections int
+	clientID    uint64 // 0: the next write starts a session
+	sequence    uint64
+}
+
+func (c *Client) Get(ctx context.Context, key string) (*pb.GetResponse, error) {
+	return call(ctx, c, pb.KVServiceClient.Get, &pb.GetRequest{Key: []byte(key)})
+}
+
+// Put returns the write's revision. With a prevRevision, it fails with FailedPrecondition if the key
+// has changed. Its context must end within an hour, while the cluster still knows the request ID.
+func (c *Client) Put(ctx context.Context, key, value string, prevRevision *int64) (int64, error) {
+	response, err := call(ctx, c, pb.KVServiceClient.Put, &pb.PutRequest{
+		Key: []byte(key), Value: []byte(value), PrevRevision: prevRevision, RequestId: c.nextID(),
+	})
+	return response.GetRevision(), err
+}
+
+// Increment adds 1 to a counter by compare-and-swap, and returns the write's revision.
+func (c *Client) Increment(ctx context.Context, key string) (int64, error) {
 	for {
-		err := call(ctx)
-		code := status.Code(err)
-		if code != codes.Unavailable && code != codes.Aborted || ctx.Err() != nil {
+		current, err := c.Get(ctx, key)
+		if err != nil {
+			return 0, err
+		}
+		count, err := strconv.Atoi(cmp.Or(string(current.Value), "0"))
+		if err != nil {
+			return 0, err
+		}
+		revision, err := c.Put(ctx, key, strconv.Itoa(count+1), &current.ModRevision)
+		if status.Code(err) != codes.FailedPrecondition {
+			return revision, err
+		}
+	}
+}
+
+// Watch passes a listing of all keys to handle, and then each change once. After a restore, or a
+// compaction that it has fallen behind, it passes a listing again: its keys replace those that you have.
+func (c *Client) Watch(ctx context.Context, prefix string, handle func(isListing bool, changes []*pb.Change)) error {
+	for {
+		revision, listing, err := c.scan(ctx, prefix)
+		if err != nil {
 			return err
 		}
-		time.Sleep(50 * time.Millisecond)
+		listed := map[string]int64{} // the changes that the later pages of the scan had
+		for _, change := range listing {
+			if change.Item.ModRevision > revision {
+				listed[string(change.Item.Key)] = change.Item.ModRevision
+			}
+		}
+		handle(true, listing)
+		err = c.follow(ctx, prefix, revision, func(changes []*pb.Change) {
+			handle(false, slices.DeleteFunc(changes, func(change *pb.Change) bool {
+				return change.Item.ModRevision <= listed[string(change.Item.Key)]
+			}))
+		})
+		if status.Code(err) != codes.OutOfRange {
+			return err
+		}
 	}
+}
+
+// scan returns the revision of the first page, and the items of all pages.
+func (c *Client) scan(ctx context.Context, prefix string) (revision int64, listing []*pb.Change, err error) {
+	request := &pb.ScanRequest{Start: []byte(prefix)}
+	for i := range len(prefix) {
+		if prefix[i] < 0xff {
+			request.End = append([]byte(prefix[:i]), prefix[i]+1)
+		}
+	}
+	for {
+		page, err := call(ctx, c, pb.KVServiceClient.Scan, request)
+		if err != nil {
+			return 0, nil, err
+		}
+		revision = cmp.Or(revision, page.Revision)
+		for _, item := range page.Items {
+			listing = append(listing, &pb.Change{Item: item})
+		}
+		if !page.More {
+			return revision, listing, nil
+		}
+		request.Start = slices.Concat(page.Items[len(page.Items)-1].Key, []byte{0})
+	}
+}
+
+// follow passes the changes after the revision to handle, from one node after the other.
+func (c *Client) follow(ctx context.Context, prefix string, revision int64, handle func([]*pb.Change)) error {
+	// Without this metadata, a partitioned node keeps the stream open and sends nothing.
+	ctx = metadata.AppendToOutgoingContext(ctx, "hasleader", "true")
+	for attempt := 0; ; attempt++ {
+		conn, err := connect(c.Addresses[attempt%len(c.Addresses)])
+		if err != nil {
+			return err
+		}
+		request := &pb.WatchRequest{Key: []byte(prefix), Prefix: true, FromRevision: revision + 1}
+		stream, err := pb.NewKVServiceClient(conn).Watch(ctx, request)
+		var pending []*pb.Change
+		for err == nil {
+			var response *pb.WatchResponse
+			if response, err = stream.Recv(); err != nil {
+				break
+			}
+			pending = append(pending, response.Changes...)
+			if len(pending) > 0 {
+				if pending[len(pending)-1].Item.ModRevision > response.Revision {
+					continue // the rest of a large revision follows
+				}
+				handle(pending)
+			}
+			revision, pending = response.Revision, nil
+		}
+		conn.Close()
+		if !isTransient(err) || ctx.Err() != nil {
+			return err
+		}
+		pauseAfter(err)
+	}
+}
+
+// call sends the same request to one node after the other.
+func call[Request, Response any](ctx context.Context, c *Client,
+	method func(pb.KVServiceClient, context.Context, *Request, ...grpc.CallOption) (*Response, error),
+	request *Request) (*Response, error) {
+	for {
+		conn, err := c.connection()
+		if err != nil {
+			return nil, err
+		}
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+		response, err := method(pb.NewKVServiceClient(conn), attempt, request)
+		cancel()
+		c.noteResult(conn, err)
+		if !isTransient(err) || ctx.Err() != nil {
+			return response, err
+		}
+		pauseAfter(err)
+	}
+}
+
+func (c *Client) connection() (conn *grpc.ClientConn, err error) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if c.conn == nil {
+		c.conn, err = connect(c.Addresses[c.connections%len(c.Addresses)])
+		c.connections++
+	}
+	return c.conn, err
+}
+
+func (c *Client) noteResult(conn *grpc.ClientConn, err error) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if isSessionLost(err) {
+		c.clientID = 0
+	} else if isTransient(err) && c.conn == conn { // gRPC would stay with a node that has lost its quorum
+		c.conn = nil
+		conn.Close()
+	}
+}
+
+func (c *Client) nextID() *pb.RequestId {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if c.clientID == 0 || c.sequence == writesPerID {
+		c.clientID, c.sequence = rand.Uint64()|1, 0
+	}
+	c.sequence++
+	return &pb.RequestId{ClientId: c.clientID, Sequence: c.sequence}
+}
+
+func printChanges(isListing bool, changes []*pb.Change) {
+	if isListing {
+		fmt.Println("listing")
+	}
+	for _, change := range changes {
+		if change.Deleted {
+			fmt.Printf("%d delete %s\n", change.Item.ModRevision, change.Item.Key)
+		} else {
+			fmt.Printf("%d put %s %s\n", change.Item.ModRevision, change.Item.Key, change.Item.Value)
+		}
+	}
+}
+
+func runCommand(client *Client, words []string) (int64, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	switch {
+	case len(words) == 3 && words[0] == "put":
+		return client.Put(ctx, words[1], words[2], nil)
+	case len(words) == 2 && words[0] == "increment":
+		return client.Increment(ctx, words[1])
+	}
+	return 0, errors.New("each line must be 'put KEY VALUE' or 'increment KEY'")
 }
 
 func main() {
-	addresses := "127.0.0.1:9000"
-	if len(os.Args) > 1 {
-		addresses = os.Args[1]
-	} else if listed := os.Getenv("PHALANX_ADDR"); listed != "" {
-		addresses = listed
+	client := &Client{Addresses: strings.Split(cmp.Or(os.Getenv("PHALANX_ADDR"), "127.0.0.1:9000"), ",")}
+	if len(os.Args) == 3 && os.Args[1] == "watch" {
+		log.Fatal(client.Watch(context.Background(), os.Args[2], printChanges))
 	}
-	conn, err := dial(addresses)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer conn.Close()
-	kv := phalanxv1.NewKVServiceClient(conn)
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-
-	// With a request id a repeated put takes effect once: one client id for each process, and a
-	// sequence that counts its writes from 1.
-	put := &phalanxv1.PutRequest{
-		Key: []byte("greeting"), Value: []byte("hello from Go"),
-		RequestId: &phalanxv1.RequestId{ClientId: rand.Uint64() | 1, Sequence: 1},
-	}
-	if err := insist(ctx, func(ctx context.Context) error {
-		answer, err := kv.Put(ctx, put)
-		if err == nil {
-			fmt.Println("revision", answer.Revision)
+	lines := bufio.NewScanner(os.Stdin)
+	for lines.Scan() {
+		revision, err := runCommand(client, strings.Fields(lines.Text()))
+		if err != nil {
+			log.Fatal(err)
 		}
-		return err
-	}); err != nil {
-		log.Fatal(err)
+		fmt.Println("revision", revision)
 	}
-	if err := insist(ctx, func(ctx context.Context) error {
-		answer, err := kv.Get(ctx, &phalanxv1.GetRequest{Key: []byte("greeting")})
-		if err == nil {
-			fmt.Println(string(answer.Value))
-		}
-		return err
-	}); err != nil {
+	if err := lines.Err(); err != nil {
 		log.Fatal(err)
 	}
 }
