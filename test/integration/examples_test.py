@@ -8,13 +8,13 @@ import time
 from support import expect, main, test
 from support.backup import SHIFTED_UPTIME, Clock
 from support.example_scene import CLIENTS, COUNTER, Scene, put_own_key
-from support.examples import examples
+from support.examples import Writer, examples
 from support.story import wait_until
 
 BUMP = 10**9
 SESSION_WINDOW = 256
 SESSION_S = 3600
-CLOCK_STEP_S = 200
+CLOCK_STEP_S = 15
 IDLE_S = 22  # by default, gRPC's C core stops after two pings without data
 
 FORKING_PROGRAM = f"""
@@ -98,16 +98,18 @@ def an_expired_session(story):
     """After more writes than a session keeps, the nodes' clocks skip an hour. They do so in steps below the election
     timeout, because a deposed leader logs no time."""
     clock = Clock(story, SHIFTED_UPTIME)
-    scene = Scene(story, TICK_MS=1000, ELECTION=5 * CLOCK_STEP_S, **clock.settings)
+    scene = Scene(story, TICK_MS=1000, ELECTION=4 * CLOCK_STEP_S, **clock.settings)
     scene.pause_load()
     for writer, _ in itertools.product(scene.writers, range(SESSION_WINDOW)):
         put_own_key(writer)
     scene.wait_for_writers()
     probe = ("put", "probe", "", "-request-id", "7:1")
     first = scene.cli(*probe)
+    ticker = Writer(story, examples()["go"], scene.environment)
     for seconds in range(0, SESSION_S + 3 * CLOCK_STEP_S, CLOCK_STEP_S):
         clock.shift(seconds)
-        scene.cli("put", "clock", seconds)
+        ticker.send(f"put clock {seconds}")
+        wait_until(ticker.is_idle, 60, "that a quorum confirms the leader")
     expect(scene.cli(*probe) != first, "the sessions have not expired")
     scene.resume_load()
     return scene

@@ -12,7 +12,7 @@ set(waiting backup_upkeep cli_fleet cli_return cluster_disk copies cpu_shortage 
 
 # The long tests, longest first, so that none of them runs alone at the end.
 set(long crash mesh harmless_faults planted sim discovery backup backup_upkeep membership dashboard
-  restore_cluster lost_cluster stress cli_cluster cli lineage credentials_table stream_permissions
+  examples restore_cluster lost_cluster stress cli_cluster cli lineage credentials_table stream_permissions
   large_read ok_to_stop rebuild undo damage rude_client clients hostile soak docs)
 list(REVERSE long)
 

@@ -1,5 +1,6 @@
 """The clients of docs/examples, built and run as their headers say."""
 
+import fcntl
 import functools
 import os
 import pathlib
@@ -57,8 +58,11 @@ class Example:
 
 @functools.cache
 def examples():
+    """Scripts take turns to build, so that only the first one compiles gRPC."""
     require("protoc")
-    return {language: Example(language) for language in SOURCES}
+    with open(__file__) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        return {language: Example(language) for language in SOURCES}
 
 
 class Program:
