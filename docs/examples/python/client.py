@@ -22,6 +22,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TypeVar
 
+os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "1")  # must precede the program's first import of grpc
+
 import grpc
 from google.protobuf.message import Message
 from phalanx.v1 import kv_pb2
@@ -80,9 +82,8 @@ class Client:
     def __init__(self, addresses: list[str]) -> None:
         self._addresses = addresses
         self._next_addresses = itertools.cycle(addresses)
-        self._channel: grpc.Channel | None = None
         self._start_process()
-        os.register_at_fork(before=self._disconnect, after_in_child=self._start_process)
+        os.register_at_fork(after_in_child=self._start_process)
 
     def get(self, key: bytes) -> kv_pb2.GetResponse:
         return self._call("Get", kv_pb2.GetRequest(key=key), kv_pb2.GetResponse)
@@ -179,15 +180,10 @@ class Client:
         self._sequence: int = 0
 
     def _start_process(self) -> None:
-        """Two processes must never share a client_id."""
+        """Two processes must never share a client_id or a connection. Fork while no call or watch is running."""
         self._lock = threading.Lock()
+        self._channel: grpc.Channel | None = None
         self._start_session()
-
-    def _disconnect(self) -> None:
-        """gRPC works in a forked child only if the parent had no open channel. So also fork before you watch."""
-        if self._channel:
-            self._channel.close()
-        self._channel = None
 
 
 def main() -> None:
