@@ -79,6 +79,8 @@ def pause_after(error: grpc.RpcError) -> None:
 class Client:
     """Threads may share a client. Its methods raise grpc.RpcError, after which a write may have been applied."""
 
+    _channel: grpc.Channel | None
+
     def __init__(self, addresses: list[str]) -> None:
         self._addresses = addresses
         self._next_addresses = itertools.cycle(addresses)
@@ -182,7 +184,7 @@ class Client:
     def _start_process(self) -> None:
         """Two processes must never share a client_id or a connection. Fork while no call or watch is running."""
         self._lock = threading.Lock()
-        self._channel: grpc.Channel | None = None
+        self._channel = None
         self._start_session()
 
 
