@@ -27,9 +27,8 @@ def work(name):
     lines = [f"{{client.put(b'app/%d-%d' % (name, n), b'x')}} put app/{{name}}-{{n}} x" for n in range(25)]
     return [*lines, f"{{client.increment(b'{COUNTER}')}} increment {COUNTER}"]
 
-lines = work(0)
 with multiprocessing.get_context("fork").Pool(4) as pool:
-    lines += sum(pool.map(work, range(1, 5), chunksize=1), [])
+    lines = sum(pool.map(work, range(1, 5), chunksize=1), [])
 print(*lines, *work(5), sep="\\n")
 """
 
@@ -116,11 +115,11 @@ def an_expired_session(story):
 
 
 def a_fork(story):
-    """A Python program writes before and after it forks four workers, as gunicorn's --preload does."""
+    """A Python program creates its client and then forks four workers, as gunicorn's --preload does."""
     scene = Scene(story)
     printed = examples()["python"].run(f"python3 -c {shlex.quote(FORKING_PROGRAM)}", **scene.environment)
     scene.other_writes = [(int(line.split()[0]), line.partition(" ")[2]) for line in printed.splitlines()]
-    expect(len(scene.other_writes) == 6 * 26, printed)
+    expect(len(scene.other_writes) == 5 * 26, printed)
     return scene
 
 

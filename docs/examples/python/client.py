@@ -22,8 +22,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TypeVar
 
-os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "1")  # must precede the program's first import of grpc
-
 import grpc
 from google.protobuf.message import Message
 from phalanx.v1 import kv_pb2
@@ -46,9 +44,19 @@ OPTIONS = [
 
 Response = TypeVar("Response", bound=Message)
 
+connected_pids: set[int] = set()
+
+
+def check_process() -> None:
+    """gRPC can hang in a child that was forked after the parent's first connection."""
+    if connected_pids - {os.getpid()}:
+        raise RuntimeError("this process was forked after a gRPC call: fork before the first call, or use 'spawn'")
+    connected_pids.add(os.getpid())
+
 
 def connect(address: str) -> grpc.Channel:
     """If the name stands for several nodes, picks one at random. gRPC would always take the first."""
+    check_process()
     host, port = address.rsplit(":", 1)
     try:
         ip = str(random.choice(socket.getaddrinfo(host.strip("[]"), port, type=socket.SOCK_STREAM))[4][0])
@@ -79,11 +87,10 @@ def pause_after(error: grpc.RpcError) -> None:
 class Client:
     """Threads may share a client. Its methods raise grpc.RpcError, after which a write may have been applied."""
 
-    _channel: grpc.Channel | None
-
     def __init__(self, addresses: list[str]) -> None:
         self._addresses = addresses
         self._next_addresses = itertools.cycle(addresses)
+        self._channel: grpc.Channel | None = None
         self._start_process()
         os.register_at_fork(after_in_child=self._start_process)
 
@@ -154,6 +161,7 @@ class Client:
     def _call(self, method: str, request: Message, response: type[Response], seconds: float = RETRY_S) -> Response:
         """Sends the same request to one node after the other."""
         deadline = time.monotonic() + seconds
+        check_process()
         while True:
             with self._lock:
                 channel = self._channel = self._channel or connect(next(self._next_addresses))
@@ -182,9 +190,8 @@ class Client:
         self._sequence: int = 0
 
     def _start_process(self) -> None:
-        """Two processes must never share a client_id or a connection. Fork while no call or watch is running."""
+        """Two processes must never share a client_id."""
         self._lock = threading.Lock()
-        self._channel = None
         self._start_session()
 
 
