@@ -32,6 +32,8 @@ static const char *const variables[COUNT] = {
 };
 
 static bool is_applied;
+static char applied_path[PATH_MAX];
+static const char *applied_user; /* NULL: the user is not from a context */
 
 /* ---- Files ----------------------------------------------------------------------------------- */
 
@@ -161,8 +163,33 @@ static bool is_of_application(bool has_tls, const char *user) {
     return has_tls || (user[0] != '\0' && !is_root);
 }
 
+static char *find_user(FILE *file) {
+    char *line = NULL, *user = NULL;
+    for (size_t capacity = 0; getline(&line, &capacity, file) >= 0;) {
+        char *text = NULL;
+        const char *name = cli_variable_split(line, &text);
+        if (name == NULL || strcmp(name, variables[USER]) != 0)
+            continue;
+        free(user);
+        user = strchr(text, ':') ? strdup(read_value(USER, text)) : NULL;
+    }
+    free(line);
+    return user;
+}
+
+char *cli_context_reread_user(const char *user) {
+    int fd = user == applied_user ? open(applied_path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+    if (fd < 0)
+        return NULL;
+    FILE *file = text_file_open(fd);
+    char *found = find_user(file);
+    (void)fclose(file); /* read-only, so errors from either close are harmless */
+    (void)close(fd);
+    return found;
+}
+
 bool cli_context_apply(struct cli_flags *flags) {
-    char target[PATH_MAX], path[PATH_MAX];
+    char target[PATH_MAX], *path = applied_path;
     const char *name = effective_name(flags, target);
     if (name[0] == '\0' && flags->context[0] == '\0')
         cli_host_apply(flags, has_address(flags));
@@ -181,6 +208,7 @@ bool cli_context_apply(struct cli_flags *flags) {
     (void)fclose(file); /* read-only, so errors from either close are harmless */
     (void)close(fd);
     cli_flags_read_variables(flags);
+    applied_user = flags->user == getenv(variables[USER]) ? flags->user : NULL;
     is_applied = setenv("PHALANX_CONTEXT", name, true) == 0;
     if ((*variable(variables[CLUSTER_KEY]) || *variable(variables[CLUSTER_KEY_FILE])) &&
         is_of_application(*variable(variables[TLS_CERT]), variable(variables[USER])))

@@ -15,6 +15,11 @@
  * Returns false, and prints the reason to stderr, if the context cannot be read. */
 MUST_USE bool cli_context_apply(struct cli_flags *flags);
 
+/* The NAME:PASSWORD that the context's file has now, if `user` is the very string that
+ * cli_context_apply() has put into the flags. Otherwise, or if the file has none, NULL. The caller
+ * frees the result. Any thread may call this. */
+char *cli_context_reread_user(const char *user);
+
 /* Whether a context has put this NAME=value into the environment, and it may hold a secret. Child
  * processes get PHALANX_CONTEXT instead of such variables. */
 bool cli_context_owns_secret(const char *entry);

@@ -6,10 +6,9 @@ import socket
 import time
 
 from support import expect, main, test
-from support.background import Background, servers_of
+from support.background import Background
 from support.balancer import Balancer
 from support.keyed import OLD
-from support.mirrors import wait_for_files
 from support.shell import Shell
 from support.story import wait_until
 
@@ -78,30 +77,6 @@ def a_lost_quorum_causes_few_new_connections(story):
         node.kill()
     time.sleep(20)
     expect(len(balancer.sockets) // 2 - before <= 10, len(balancer.sockets) // 2 - before)
-
-
-@test
-def commands_leave_a_partitioned_member_and_return_when_it_serves(story):
-    cluster = story.cluster(3).start()
-    sh = Shell(cluster.leader().address)
-    nearest = cluster.others(cluster.leader())[0]
-    addresses = ",".join(node.address for node in (nearest, *cluster.others(nearest)))
-    sh.ok("put", "c/a", "before", "-timeout", "60s")
-    mirror = Background(story, addresses, "mirror", "c/", "out")
-    service = Background(story, addresses, "register", "web", "a", "-ttl", "20s", *JOB)
-
-    def are_settled():
-        return (servers_of(mirror), servers_of(service)) == ([nearest.address], 2 * [nearest.address])
-
-    wait_until(lambda: sh("get", "web")[1] == b"a" and are_settled(), 30, "the registration")
-    cluster.isolate(nearest)
-    sh.ok("put", "c/a", "after", "-timeout", "60s")
-    wait_until(lambda: set(servers_of(mirror)) - {nearest.address}, 13, "that the mirror moves before its next read")
-    wait_for_files(story.directory / "out", {"a": "after"})
-    wait_until(lambda: nearest.address not in servers_of(mirror) + servers_of(service), 30, "that both stay away")
-    cluster.heal()
-    wait_until(are_settled, 30, "that both return, and close their other connections")
-    expect(b"delete" not in sh.ok("history", "web"), service.output())
 
 
 @test

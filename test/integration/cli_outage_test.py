@@ -16,25 +16,6 @@ JOB = "--", "sh", "-c", "echo running; sleep 1000"
 
 
 @test
-def commands_leave_a_dead_connection_of_a_load_balancer(story):
-    sh = Shell(story.server().start().address)
-    sh.ok("put", "c/a", "before", "-timeout", "60s")
-    balancer = Balancer(story, sh.address)
-    lock, service = (Background(story, balancer.address, *words, *JOB).wait_for("running")
-                     for words in (("lock", "job"), ("register", "web", "a")))
-    watch = Background(story, balancer.address, "watch", "c/a", "-from", 1).wait_for("before")
-    mirror = Background(story, balancer.address, "mirror", "c/", "out", "-exec", "cat out/a").wait_for("before")
-    wait_until(lambda: sh("get", "web")[1] == b"a", 30, "the registration")
-    balancer.unplug()
-    unplugged_at = time.monotonic()
-    sh.ok("put", "c/a", "after", "-timeout", "60s")
-    watch.wait_for("after")
-    mirror.wait_for("after")
-    expect(time.monotonic() - unplugged_at < 60, "they waited for gRPC's default ping timeout")
-    expect(lock.poll() is None and b"delete" not in sh.ok("history", "web"), lock.output(), service.output())
-
-
-@test
 def a_lock_outlasts_dials_that_reach_the_dead_member_again(story):
     server = story.server().start()
     server.put("k", "v")

@@ -85,22 +85,6 @@ def a_failover_continues_with_the_next_address(story):
     expect(sh.ok("get", "web") == b"a" and other.ok("scan", "") == b"", service.output())
 
 
-@test
-def a_failover_passes_over_another_cluster(story):
-    cluster = story.cluster(3, **STEADY).start()
-    leader = cluster.leader()
-    first, sh, other = cluster.others(leader)[0], Shell(leader.address), story.server().start()
-    sh.ok("put", "c/a", "before", "-timeout", "60s")
-    other.pause()  # a new command takes whichever server connects first
-    mirror = Background(story, f"{first.address},{other.address},{leader.address}", "mirror", "c/", "out")
-    wait_for_files(story.directory / "out", {"a": "before"})
-    other.resume()
-    first.kill()
-    sh.ok("put", "c/a", "after")
-    wait_for_files(story.directory / "out", {"a": "after"})
-    expect("is not the one" not in mirror.output(), mirror.output())
-
-
 def register_across_a_replacement(story, other_address):
     old = story.server().start()
     sh = Shell(old.address)

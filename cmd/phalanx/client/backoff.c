@@ -15,8 +15,8 @@
 /* Three round trips around the world. */
 #define HANDSHAKE_MS 1000
 
-#define REPLACE_MS_MIN 3000
-#define REPLACE_MS_MAX 60000
+#define COSTLY_MS_MIN 3000
+#define COSTLY_MS_MAX 60000
 
 uint64_t cli_random_below(uint64_t bound) {
     uint64_t number = 0;
@@ -38,6 +38,23 @@ uint64_t cli_backoff_hanging_ms(uint64_t outage_ms) {
     return HANDSHAKE_MS + cli_backoff_retry_ms(outage_ms + HANDSHAKE_MS);
 }
 
-uint64_t cli_backoff_replace_ms(uint64_t outage_ms) {
-    return cli_jitter_ms(least(REPLACE_MS_MIN + 2 * outage_ms, REPLACE_MS_MAX));
+uint64_t cli_backoff_costly_ms(uint64_t outage_ms) {
+    return cli_jitter_ms(least(COSTLY_MS_MIN + 2 * outage_ms, COSTLY_MS_MAX));
+}
+
+bool cli_refusal_stands(const struct cli_refusal *refusal) {
+    return refusal->code != 0 && refusal->served_at_ms == 0;
+}
+
+/* The requests of one round of a command are at most a failover apart. */
+bool cli_refusal_note(struct cli_refusal *refusal, int code, uint64_t now_ms) {
+    bool was_over = !cli_refusal_stands(refusal) && now_ms > refusal->served_at_ms + FAILOVER_MS;
+    bool is_new = was_over || code != refusal->code;
+    *refusal = (struct cli_refusal){code, .since_ms = is_new ? now_ms : refusal->since_ms};
+    return is_new;
+}
+
+void cli_refusal_note_success(struct cli_refusal *refusal, uint64_t sent_at_ms) {
+    if (cli_refusal_stands(refusal))
+        refusal->served_at_ms = sent_at_ms;
 }

@@ -4,14 +4,15 @@
 #include "base/failure.h"
 #include "base/url.h"
 #include "os/clock.h"
+#include "phalanx/client/backoff.h"
 #include "phalanx/client/denial.h"
 #include "phalanx/client/login.h"
 #include "phalanx/client/messages.h"
-#include "phalanx/client/retry.h"
 #include "phalanx/client/tls.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -25,10 +26,13 @@
 /* A retry with less time would probably time out, and leave a write's outcome unknown. */
 #define RETRY_MS_MIN 200
 
+/* After a failed request of a running command, and between two looks at its credentials. */
+#define PAUSE_MS 1000
+
 struct cli_caller {
     uint64_t timeout_ms;
     uint64_t probe_timeout_ms;
-    bool is_for_renewals;
+    enum rpc_client_use use;
     struct rpc_credentials *credentials; /* NULL: plaintext */
     bool owns_credentials;
     struct cli_login login;
@@ -38,6 +42,9 @@ struct cli_caller {
     enum rpc_code expected; /* of the next request; RPC_OK: nothing special */
     bool expects_too_large; /* likewise */
     bool was_too_large;     /* the newest request, if that was expected */
+    struct cli_refusal refusal;
+    uint64_t retry_at_ms; /* after a refusal; 0: at once */
+    uint64_t generation;  /* of the credentials, when the newest request began */
     /* These are indexed by address. The first two also have CLI_ADDRESS_OF_LEADER. */
     char addresses[CLI_ADDRESSES_MAX + 1][ADDRESS_BYTES_MAX];
     struct rpc_outcome failures[CLI_ADDRESSES_MAX + 1]; /* in this request; RPC_OK: none */
@@ -81,6 +88,7 @@ static struct cli_caller *caller_new(const struct cli_flags *flags,
     cli_caller_set_timeout(caller, flags->timeout_ms);
     if (!(flags->given & CLI_FLAG_BIT(CLI_FLAG_TIMEOUT)))
         caller->probe_timeout_ms = least(flags->timeout_ms, PROBE_TIMEOUT_MS);
+    caller->use = RPC_USE_REQUESTS;
     caller->credentials = credentials;
     caller->owns_credentials = owns_credentials;
     caller->login = cli_login_of(flags);
@@ -94,7 +102,7 @@ static struct cli_caller *caller_new(const struct cli_flags *flags,
         if (*address == '\0')
             break;
     }
-    caller->pool = cli_pool_new(caller->addresses, caller->count, credentials, RPC_USE_REQUESTS);
+    caller->pool = cli_pool_new(caller->addresses, caller->count, credentials, caller->use);
     return caller;
 }
 
@@ -126,7 +134,7 @@ void cli_caller_hurry(struct cli_caller *caller) {
 }
 
 void cli_caller_set_use(struct cli_caller *caller, enum rpc_client_use use) {
-    caller->is_for_renewals = use == RPC_USE_RENEWALS;
+    caller->use = use;
     cli_pool_set_use(caller->pool, use);
 }
 
@@ -157,6 +165,7 @@ void cli_caller_free(struct cli_caller *caller) {
         cli_pool_free(caller->probes[i]);
     if (caller->owns_credentials)
         cli_tls_close(caller->credentials);
+    cli_login_close(&caller->login);
     free(caller);
 }
 
@@ -189,6 +198,22 @@ uint64_t cli_caller_dialed_at_ms(const struct cli_caller *caller) {
     return cli_pool_dialed_at_ms(caller->pool);
 }
 
+bool cli_caller_has_only_token(const struct cli_caller *caller) {
+    return caller->login.token[0] != '\0' && caller->login.user[0] == '\0';
+}
+
+bool cli_caller_is_backing_off(struct cli_caller *caller) {
+    return clock_ms() < caller->retry_at_ms &&
+           caller->generation == rpc_client_credentials_generation(caller->credentials) &&
+           !cli_login_reload(&caller->login);
+}
+
+void cli_caller_back_off(struct cli_caller *caller) {
+    do
+        (void)poll(NULL, 0, PAUSE_MS);
+    while (cli_caller_is_backing_off(caller));
+}
+
 static uint64_t left_until(uint64_t deadline_ms) {
     uint64_t now = clock_ms();
     return now < deadline_ms ? deadline_ms - now : 1;
@@ -204,6 +229,27 @@ static void ask(struct cli_caller *caller, struct rpc_client *client, cli_attemp
         if (!cli_login_has_ended(&caller->login, ret_outcome))
             return;
     }
+}
+
+static void attempt_status(void *status, struct rpc_client *client, uint64_t timeout_ms,
+                           struct rpc_outcome *ret_outcome) {
+    char version[VERSION_BYTES_MAX];
+    rpc_client_status(client, timeout_ms, status, version, sizeof version, ret_outcome);
+}
+
+static void ask_status(void *caller, struct rpc_client *client, uint64_t timeout_ms,
+                       struct node_status *ret_status, struct rpc_outcome *ret_outcome) {
+    ask(caller, client, attempt_status, ret_status, clock_ms() + timeout_ms, ret_outcome);
+}
+
+static void set_cluster(struct cli_caller *caller, uint64_t id, bool returns_to_first) {
+    cli_pool_set_cluster(caller->pool,
+                         (struct cli_cluster){id, returns_to_first, caller->login.token, ask_status,
+                                              caller});
+}
+
+void cli_caller_stay_in(struct cli_caller *caller, uint64_t cluster_id) {
+    set_cluster(caller, cluster_id, false);
 }
 
 struct relayed {
@@ -267,19 +313,21 @@ struct pursuit {
     struct cli_retry retry;
     struct rpc_outcome outcome; /* of the newest attempt */
     size_t asked;               /* the server of that attempt */
+    enum rpc_code refusal;      /* of the newest attempt or dial that was refused; or RPC_OK */
+    uint64_t begun_at_ms;
     uint64_t deadline_ms;
     size_t sent_count;
 };
 
 /* When an attempt ends, so that a server that hangs leaves time for the others. Renewals are
  * repeated anyway, so their last attempt is as long as the first: a shorter one would take a
- * distant server for a dead one. */
+ * distant server for a dead one. They also leave a single address, which may be a load balancer. */
 static uint64_t attempt_deadline(const struct pursuit *p, bool may_repeat) {
     const struct cli_caller *caller = p->caller;
-    if (!cli_pool_has_several(caller->pool))
-        return caller->is_for_renewals ? clock_ms() + caller->timeout_ms : p->deadline_ms;
-    if (caller->is_for_renewals)
+    if (caller->use == RPC_USE_RENEWALS)
         return clock_ms() + caller->timeout_ms / 2;
+    if (!cli_pool_has_several(caller->pool))
+        return p->deadline_ms;
     uint64_t half_ms = left_until(p->deadline_ms) / 2;
     if (p->sent_count == 0 && may_repeat && (!p->retry.is_write || p->retry.has_request_id))
         half_ms = least(half_ms, caller->probe_timeout_ms / 2);
@@ -292,6 +340,9 @@ static enum cli_next record(struct pursuit *p, size_t index) {
     struct cli_caller *caller = p->caller;
     p->asked = index;
     caller->code = p->outcome.code;
+    enum cli_remedy remedy = cli_remedy_of(&p->outcome);
+    if (remedy == CLI_LOG_IN || remedy == CLI_BACK_OFF)
+        p->refusal = p->outcome.code;
     /* The last attempts have little time, and their timeout would hide the server's reason. */
     if (caller->failures[index].code == RPC_OK || p->outcome.code != RPC_DEADLINE_EXCEEDED)
         caller->failures[index] = p->outcome;
@@ -302,7 +353,7 @@ static enum cli_next record(struct pursuit *p, size_t index) {
 
 static void record_timeout(struct pursuit *p) {
     struct cli_caller *caller = p->caller;
-    if (p->retry.code == RPC_OK) { /* nothing is recorded yet */
+    if (p->retry.end == CLI_EXIT_OK) { /* nothing is recorded yet */
         p->outcome = unconnected;
         (void)record(p, 0);
         (void)cli_pool_is_dialing(caller->pool, 0, &caller->failures[0]);
@@ -333,15 +384,18 @@ static bool await_connection(struct pursuit *p) {
 static void pursue(struct pursuit *p, bool may_repeat, cli_attempt *attempt, void *context) {
     struct cli_caller *caller = p->caller;
     struct cli_pool *pool = caller->pool;
-    p->deadline_ms = clock_ms() + caller->timeout_ms;
+    p->begun_at_ms = clock_ms();
+    p->deadline_ms = p->begun_at_ms + caller->timeout_ms;
+    caller->generation = rpc_client_credentials_generation(caller->credentials);
+    caller->retry_at_ms = 0;
     for (size_t i = 0; i <= CLI_ADDRESSES_MAX; i++)
         caller->failures[i].code = RPC_OK;
     for (; await_connection(p); p->sent_count++) {
         ask(caller, cli_pool_client(pool), attempt, context, attempt_deadline(p, may_repeat),
             &p->outcome);
         enum cli_next next = record(p, cli_pool_route(pool)->index);
-        if (cli_retry_is_transient(p->outcome.code) && !caller->was_too_large)
-            cli_pool_fail(pool, p->outcome.code);
+        if (p->retry.end == CLI_EXIT_UNAVAILABLE && !caller->was_too_large)
+            cli_pool_fail(pool);
         else
             cli_pool_succeed(pool);
         if (next == CLI_NEXT_STOP || !(may_repeat || p->outcome.is_not_applied))
@@ -360,6 +414,19 @@ static struct failure describe_failures(const struct pursuit *p, enum cli_exit e
     return text;
 }
 
+/* Starts or continues the backoff if a failed request was refused. The pool does that for refused
+ * dials, server by server. Returns whether the failure only repeats what is logged already. */
+static bool note_failure(const struct pursuit *p) {
+    struct cli_caller *caller = p->caller;
+    if (p->refusal == RPC_OK)
+        return cli_refusal_stands(&caller->refusal);
+    bool is_new = cli_refusal_note(&caller->refusal, (int)p->refusal, clock_ms());
+    if (p->retry.end == CLI_EXIT_ERROR)
+        caller->retry_at_ms =
+            clock_ms() + cli_backoff_costly_ms(clock_ms() - caller->refusal.since_ms);
+    return !is_new;
+}
+
 /* `more` follows on the same line. */
 static enum cli_exit conclude(const struct pursuit *p, const char *command,
                               const struct cli_advice *advice, const char *more) {
@@ -367,7 +434,11 @@ static enum cli_exit conclude(const struct pursuit *p, const char *command,
     bool is_expected = p->outcome.code == p->caller->expected || p->caller->was_too_large;
     p->caller->expects_too_large = false;
     p->caller->expected = RPC_OK;
-    if (end != CLI_EXIT_OK && !is_expected)
+    if (cli_remedy_of(&p->outcome) == CLI_FINAL)
+        cli_refusal_note_success(&p->caller->refusal, p->begun_at_ms);
+    if (end == CLI_EXIT_OK || is_expected)
+        return end;
+    if (!note_failure(p) || p->caller->use == RPC_USE_REQUESTS)
         cli_error("%s: %s%s%s", command, describe_failures(p, end).text, cli_advice_on(advice, end),
                   more);
     return end;
@@ -422,7 +493,7 @@ struct etcd_attempt {
  * of that number. */
 static bool is_done_already(const struct etcd_attempt *attempt, const struct rpc_outcome *outcome) {
     const struct kv_request *request = attempt->request;
-    return attempt->retry->is_open &&
+    return attempt->retry->is_open && cli_remedy_of(outcome) == CLI_FINAL &&
            ((request->operation == KV_LEASE_REVOKE && outcome->code == RPC_NOT_FOUND) ||
             (request->operation == KV_LEASE_GRANT && outcome->code == RPC_FAILED_PRECONDITION));
 }
@@ -449,10 +520,8 @@ enum cli_exit cli_caller_etcd(struct cli_caller *caller, const char *command,
     struct etcd_attempt attempt = {request, txn, ret_response, &p.retry};
     ret_response->cluster_id = 0; /* a request that was done already has no response */
     pursue(&p, true, attempt_etcd, &attempt);
-    /* `phalanx watch` sends no such request, so it keeps a stream that works. A new one could fail,
-     * because the history is compacted or the token has expired. */
     if (p.outcome.code == RPC_OK && ret_response->cluster_id != 0)
-        cli_pool_set_cluster(caller->pool, ret_response->cluster_id, caller->login.token);
+        set_cluster(caller, ret_response->cluster_id, true);
     return conclude(&p, command, is_write ? &cli_write_advice : &cli_read_advice, "");
 }
 
@@ -491,12 +560,6 @@ enum cli_exit cli_caller_read_keys(struct cli_caller *caller, const char *comman
         request.range.span = kv_prefix_span(key, end);
     pursue(&p, true, attempt, context);
     return conclude(&p, command, &cli_read_advice, "");
-}
-
-static void attempt_status(void *status, struct rpc_client *client, uint64_t timeout_ms,
-                           struct rpc_outcome *ret_outcome) {
-    char version[VERSION_BYTES_MAX];
-    rpc_client_status(client, timeout_ms, status, version, sizeof version, ret_outcome);
 }
 
 enum cli_exit cli_caller_status(struct cli_caller *caller, const char *command,

@@ -4,6 +4,7 @@
 #define PHALANX_CLI_CALLER_H
 
 #include "phalanx/client/pool.h"
+#include "phalanx/client/retry.h"
 #include "phalanx/exit.h"
 #include "phalanx/flags.h"
 #include "rpc/client/client.h"
@@ -20,7 +21,8 @@ struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
 void cli_caller_set_timeout(struct cli_caller *caller, uint64_t timeout_ms);
 /* Gives all requests the timeout of probes. */
 void cli_caller_hurry(struct cli_caller *caller);
-/* For commands that keep running; before their first request. */
+/* For commands that keep running; before their first request. A lasting refusal is then logged only
+ * once. */
 void cli_caller_set_use(struct cli_caller *caller, enum rpc_client_use use);
 /* Sends all requests to this ip:port of the first address; empty: to any. */
 void cli_caller_pin(struct cli_caller *caller, const char *ip);
@@ -73,6 +75,19 @@ enum cli_exit cli_caller_change(struct cli_caller *caller, const char *command,
 
 /* How the newest request of those above ended. */
 enum rpc_code cli_caller_code(const struct cli_caller *caller);
+
+/* A command that goes on after a refusal (CLI_BACK_OFF in retry.h) leaves the servers alone for up
+ * to a minute, or until its credentials change on disk. The first function says whether that time
+ * still lasts. The second one waits for its end, and pauses briefly after other failures. */
+bool cli_caller_is_backing_off(struct cli_caller *caller);
+void cli_caller_back_off(struct cli_caller *caller);
+
+/* Whether it has a token, and no password to replace that with. */
+bool cli_caller_has_only_token(const struct cli_caller *caller);
+
+/* Makes failovers prefer this cluster. cli_caller_etcd() does that by itself, and also makes the
+ * caller return to its first address. */
+void cli_caller_stay_in(struct cli_caller *caller, uint64_t cluster_id);
 
 /* When its current connection was dialed; 0: there is none. */
 uint64_t cli_caller_dialed_at_ms(const struct cli_caller *caller);

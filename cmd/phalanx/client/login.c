@@ -1,6 +1,8 @@
 #include "phalanx/client/login.h"
 
 #include "phalanx/client/password.h"
+#include "phalanx/client/retry.h"
+#include "phalanx/context.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,17 +28,35 @@ bool cli_login_complete(struct cli_flags *flags) {
 }
 
 struct cli_login cli_login_of(const struct cli_flags *flags) {
-    struct cli_login login = {.user = flags->user};
+    struct cli_login login = {.given = flags->user, .user = strdup(flags->user)};
+    CHECK(login.user != NULL);
     login.is_done = login.user[0] == '\0';
     if (login.is_done)
         (void)snprintf(login.token, sizeof login.token, "%s", flags->token);
     return login;
 }
 
+void cli_login_close(struct cli_login *login) {
+    free(login->user);
+}
+
+bool cli_login_reload(struct cli_login *login) {
+    char *user = cli_context_reread_user(login->given);
+    if (user == NULL || strcmp(user, login->user) == 0) {
+        free(user);
+        return false;
+    }
+    free(login->user);
+    login->user = user;
+    login->is_done = false;
+    return true;
+}
+
 /* ---- Logging in ------------------------------------------------------------------------------ */
 
 static bool log_in(struct cli_login *login, struct rpc_client *client, uint64_t timeout_ms,
                    struct rpc_outcome *ret_outcome) {
+    (void)cli_login_reload(login);
     size_t len = strcspn(login->user, ":");
     struct bytes user = bytes_of(login->user, len);
     login->token[0] = '\0';
@@ -44,7 +64,7 @@ static bool log_in(struct cli_login *login, struct rpc_client *client, uint64_t 
     rpc_client_login(client, user, bytes_of_text(login->user + len + 1), timeout_ms, login->token,
                      ret_outcome);
     ret_outcome->is_not_applied = true; /* whatever is asked for was not sent yet */
-    login->is_done = ret_outcome->code == RPC_OK || ret_outcome->code == RPC_FAILED_PRECONDITION;
+    login->is_done = cli_remedy_of(ret_outcome) == CLI_FINAL; /* also if nobody needs to log in */
     return login->is_done;
 }
 
@@ -56,12 +76,8 @@ bool cli_login_use(struct cli_login *login, struct rpc_client *client, uint64_t 
     return is_done;
 }
 
-/* etcd's API has the code of a login that has ended for one of these cases only. */
 bool cli_login_has_ended(struct cli_login *login, const struct rpc_outcome *outcome) {
-    bool has_ended = outcome->code == RPC_UNAUTHENTICATED ||
-                     strstr(outcome->detail, "user name is empty") != NULL ||
-                     strstr(outcome->detail, "revision of auth store is old") != NULL;
-    if (!has_ended || outcome->code == RPC_OK || login->user[0] == '\0')
+    if (cli_remedy_of(outcome) != CLI_LOG_IN || login->user[0] == '\0')
         return false;
     login->is_done = false;
     return true;

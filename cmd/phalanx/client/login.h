@@ -7,7 +7,8 @@
 #include "rpc/client/client.h"
 
 struct cli_login {
-    const char *user; /* NAME:PASSWORD; empty: nobody who can log in */
+    const char *given; /* the user of the flags */
+    char *user;        /* NAME:PASSWORD; empty: nobody who can log in */
     bool is_done;
     char token[RPC_TOKEN_BYTES_MAX]; /* once it is done; empty: nobody needs to log in */
 };
@@ -17,6 +18,10 @@ struct cli_login {
 MUST_USE bool cli_login_complete(struct cli_flags *flags);
 
 struct cli_login cli_login_of(const struct cli_flags *flags);
+void cli_login_close(struct cli_login *login);
+
+/* Takes a new password from the context's file. False: there is none. */
+bool cli_login_reload(struct cli_login *login);
 
 /* Give the client the token, and log in before if need be. False: that failed, as the outcome
  * says. */

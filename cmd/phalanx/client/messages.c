@@ -1,5 +1,6 @@
 #include "phalanx/client/messages.h"
 
+#include "phalanx/client/retry.h"
 #include "phalanx/client/tls.h"
 
 #include <string.h>
@@ -86,7 +87,7 @@ struct failure cli_describe_failures(char (*addresses)[ADDRESS_BYTES_MAX],
                                      const struct rpc_outcome *failures, size_t last_asked,
                                      enum cli_exit end) {
     struct failure text = {0};
-    bool is_outage = end == CLI_EXIT_UNAVAILABLE || end == CLI_EXIT_UNKNOWN;
+    bool is_outage = cli_exit_is_outage(end);
     for (int unreachable = 0; unreachable <= 1; unreachable++)
         for (size_t i = 0; i <= CLI_ADDRESSES_MAX; i++)
             if (failures[i].code != RPC_OK && (is_outage || i == last_asked) &&

@@ -2,6 +2,7 @@
 
 #include "os/clock.h"
 #include "phalanx/client/backoff.h"
+#include "phalanx/client/retry.h"
 #include "resolver/resolver.h"
 
 #include <poll.h>
@@ -27,10 +28,9 @@
 
 /* At most this long after it has left its first address, a command tries it again. */
 #define RETURN_MS 20000
-#define RETURN_CHECK_MS 1000
 
-/* An outage this long is no ordinary election, so the cluster may have been replaced. */
-#define SAME_CLUSTER_MS 10000
+/* An outage this long is no ordinary election. The cluster may even have been replaced. */
+#define LONG_OUTAGE_MS 10000
 
 enum state { CLOSED, RESOLVING, CONNECTING, CONNECTED, FAILED };
 
@@ -54,8 +54,8 @@ struct cli_pool {
     uint64_t timeout_ms;
     uint64_t outage_at_ms; /* 0: the last request has succeeded */
     uint64_t return_at_ms;
-    uint64_t cluster_id; /* 0: the pool does not return, and fails over to any cluster */
-    const char *token;
+    struct cli_cluster cluster;
+    uint64_t generation; /* of the credentials */
     unsigned seen_outages;
 };
 
@@ -88,6 +88,21 @@ static uint64_t retry_ms(const struct cli_pool *pool) {
 static uint64_t hanging_ms(const struct cli_pool *pool) {
     return least(cli_backoff_hanging_ms(outage_ms(pool)),
                  keeps_running(pool) ? pool->timeout_ms : pool->timeout_ms / 2);
+}
+
+static uint64_t stagger_ms(const struct cli_pool *pool) {
+    if (keeps_running(pool) && pool->has_connected)
+        return least(CROWD_STAGGER_MS, pool->timeout_ms / 3);
+    return least(STAGGER_MS, pool->timeout_ms / 5);
+}
+
+/* From a dial that has connected until another one may take its place. Behind a load balancer,
+ * renewals need several connections to find a member that serves. Their timeout is at most a third
+ * or a half of the TTL, so the hurry ends with the lease. */
+static uint64_t replace_ms(const struct cli_pool *pool) {
+    bool is_urgent = pool->use == RPC_USE_RENEWALS && !cli_pool_has_several(pool) &&
+                     outage_ms(pool) < 2 * pool->timeout_ms;
+    return is_urgent ? hanging_ms(pool) : cli_backoff_costly_ms(outage_ms(pool));
 }
 
 struct census {
@@ -123,14 +138,18 @@ static void allow_redial(struct cli_pool *pool, const struct connection *c, uint
     cli_routes_note(&pool->routes, &(struct cli_dial){c->route, c->dialed_at_ms, at_ms});
 }
 
-static void disconnect(struct cli_pool *pool, struct connection *c) {
+static void disconnect_for(struct cli_pool *pool, struct connection *c, uint64_t pause_ms) {
     if (c->state == CLOSED)
         return;
-    allow_redial(pool, c, c->dialed_at_ms + retry_ms(pool));
+    allow_redial(pool, c, c->dialed_at_ms + pause_ms);
     rpc_client_free(c->client);
     *c = (struct connection){.state = CLOSED};
     if (pool->current == c)
         pool->current = NULL;
+}
+
+static void disconnect(struct cli_pool *pool, struct connection *c) {
+    disconnect_for(pool, c, retry_ms(pool));
 }
 
 static struct connection *dial(struct cli_pool *pool, const struct cli_route *route) {
@@ -178,55 +197,60 @@ static bool advance(struct cli_pool *pool, struct connection *c, uint64_t wait_m
     enum rpc_connection connection = rpc_client_await(c->client, wait_ms, ret_outcome);
     if (connection == RPC_CONNECTED) {
         c->state = CONNECTED;
-        c->replace_at_ms = c->dialed_at_ms + cli_backoff_replace_ms(outage_ms(pool));
+        c->replace_at_ms = c->dialed_at_ms + replace_ms(pool);
     } else if (connection == RPC_DISCONNECTED) {
-        disconnect(pool, c);
+        bool backs_off = keeps_running(pool) && cli_remedy_of(ret_outcome) == CLI_BACK_OFF;
+        disconnect_for(pool, c,
+                       backs_off ? cli_backoff_costly_ms(outage_ms(pool)) : retry_ms(pool));
     }
     return connection != RPC_DISCONNECTED;
 }
 
 /* ---- Staying in the cluster ------------------------------------------------------------------ */
 
-void cli_pool_set_cluster(struct cli_pool *pool, uint64_t cluster_id, const char *token) {
-    pool->cluster_id = keeps_running(pool) ? cluster_id : 0;
-    pool->token = token;
+void cli_pool_set_cluster(struct cli_pool *pool, struct cli_cluster cluster) {
+    if (keeps_running(pool))
+        pool->cluster = cluster;
 }
 
-/* 0: the server does not say. */
-static uint64_t ask_cluster_id(const struct cli_pool *pool, struct rpc_client *client,
-                               uint64_t timeout_ms) {
+/* A reinstalled host that has started alone is healthy, but lacks the keys and leases. It has
+ * another ID, or does not know the user. etcd has no such request. */
+static bool is_of_other_cluster(const struct cli_pool *pool, struct rpc_client *client) {
     struct node_status status;
     struct rpc_outcome outcome;
-    char version[VERSION_BYTES_MAX];
-    rpc_client_set_token(client, pool->token);
-    rpc_client_status(client, timeout_ms, &status, version, sizeof version, &outcome);
-    return outcome.code == RPC_OK ? status.cluster_id : 0;
+    pool->cluster.ask(pool->cluster.context, client, stagger_ms(pool), &status, &outcome);
+    if (outcome.code == RPC_OK)
+        return status.cluster_id != 0 && status.cluster_id != pool->cluster.id;
+    return cli_remedy_of(&outcome) != CLI_ANOTHER_SERVER && outcome.code != RPC_UNIMPLEMENTED;
 }
 
-/* Whether a failover may use this new connection; if not, it is closed. A reinstalled host that has
- * started alone is healthy, but lacks the keys and leases. A restored cluster has a new ID too, so
- * another cluster remains the last resort. */
-static bool check_cluster(struct cli_pool *pool, struct connection *c, uint64_t timeout_ms,
+/* Whether a failover may use this new connection; if not, it is closed. A restored cluster has a
+ * new ID too, so another cluster remains the last resort. */
+static bool check_cluster(struct cli_pool *pool, struct connection *c,
                           struct rpc_outcome *ret_outcome) {
-    if (pool->cluster_id == 0 || outage_ms(pool) >= SAME_CLUSTER_MS)
+    if (pool->cluster.id == 0 || outage_ms(pool) >= LONG_OUTAGE_MS || !cli_pool_has_several(pool) ||
+        !is_of_other_cluster(pool, c->client))
         return true;
-    if (take_census(pool).open_count == 1 && !cli_routes_has_untried(&pool->routes))
-        return true;
-    uint64_t cluster_id = ask_cluster_id(pool, c->client, timeout_ms);
-    if (cluster_id == 0 || cluster_id == pool->cluster_id)
-        return true;
-    *ret_outcome = (struct rpc_outcome){.code = RPC_UNAVAILABLE,
-                                        .is_not_applied = true,
-                                        .detail = "the server belongs to another cluster"};
-    disconnect(pool, c);
+    *ret_outcome =
+        (struct rpc_outcome){.code = RPC_UNAVAILABLE,
+                             .is_not_applied = true,
+                             .detail =
+                                 "the server belongs to another cluster, or refuses the user"};
+    disconnect_for(pool, c, LONG_OUTAGE_MS - least(outage_ms(pool), LONG_OUTAGE_MS));
     return false;
 }
 
 /* ---- Returning to the first address ---------------------------------------------------------- */
 
-static bool serves_same_cluster(const struct cli_pool *pool, struct rpc_client *client) {
-    return rpc_client_is_serving(client, RETURN_CHECK_MS) &&
-           ask_cluster_id(pool, client, RETURN_CHECK_MS) == pool->cluster_id;
+/* A learner may refuse etcd's API, although it is healthy. A return is not worth a login. */
+static bool is_voter_of_cluster(const struct cli_pool *pool, struct rpc_client *client) {
+    struct node_status status;
+    struct rpc_outcome outcome;
+    char version[VERSION_BYTES_MAX];
+    rpc_client_set_token(client, pool->cluster.token);
+    rpc_client_status(client, stagger_ms(pool), &status, version, sizeof version, &outcome);
+    return outcome.code == RPC_OK && status.cluster_id == pool->cluster.id &&
+           status.role != NODE_LEARNER;
 }
 
 /* Outside an outage, only a connection to the first address is open beside the current one. */
@@ -242,14 +266,15 @@ static struct connection *find_or_dial_first(struct cli_pool *pool) {
  * request. */
 static bool return_to_first(struct cli_pool *pool) {
     struct rpc_outcome ignored;
-    if (pool->cluster_id == 0 || clock_ms() < pool->return_at_ms)
+    if (!pool->cluster.returns_to_first || clock_ms() < pool->return_at_ms)
         return false;
     struct connection *before = pool->current;
     if (!cli_routes_is_first(&pool->routes, &before->route)) {
         struct connection *first = find_or_dial_first(pool);
         if (advance(pool, first, 0, &ignored) && is_dialing(first))
             return false;
-        if (first->state != CLOSED && serves_same_cluster(pool, first->client)) {
+        if (first->state != CLOSED && rpc_client_is_serving(first->client, stagger_ms(pool)) &&
+            is_voter_of_cluster(pool, first->client)) {
             first->state = CONNECTED;
             pool->current = first;
         } else {
@@ -269,12 +294,6 @@ static bool should_leave(void *context) {
 
 /* ---- Connecting ------------------------------------------------------------------------------ */
 
-static uint64_t stagger_ms(const struct cli_pool *pool) {
-    if (keeps_running(pool) && pool->has_connected)
-        return least(CROWD_STAGGER_MS, pool->timeout_ms / 3);
-    return least(STAGGER_MS, pool->timeout_ms / 5);
-}
-
 static uint64_t next_dial_at_ms(const struct cli_pool *pool, const struct cli_route *route) {
     const struct census census = take_census(pool);
     const struct connection *newest = census.newest;
@@ -289,8 +308,13 @@ static uint64_t next_dial_at_ms(const struct cli_pool *pool, const struct cli_ro
     return least(newest->replace_at_ms, newest->dialed_at_ms + pool->timeout_ms / 10);
 }
 
+/* New credentials end the backoff, because the servers may have refused the old ones. */
 static void dial_if_due(struct cli_pool *pool) {
     struct cli_route route;
+    uint64_t generation = rpc_client_credentials_generation(pool->credentials);
+    if (generation != pool->generation)
+        cli_routes_reset(&pool->routes);
+    pool->generation = generation;
     if (cli_routes_next(&pool->routes, clock_ms(), pool->has_connected, &route) &&
         clock_ms() >= next_dial_at_ms(pool, &route))
         (void)dial(pool, &route);
@@ -340,7 +364,7 @@ static enum rpc_connection advance_all(struct cli_pool *pool, uint64_t wait_ms,
         if (c->state == FAILED && !rpc_client_is_still_connected(c->client))
             disconnect(pool, c);
         if (!advance(pool, c, c == newest ? wait_ms : 0, ret_outcome) ||
-            (c->state == CONNECTED && !check_cluster(pool, c, stagger_ms(pool), ret_outcome))) {
+            (c->state == CONNECTED && !check_cluster(pool, c, ret_outcome))) {
             pool->reported = route;
             return RPC_DISCONNECTED;
         }
@@ -400,7 +424,7 @@ enum rpc_connection cli_pool_connect(struct cli_pool *pool, uint64_t until_ms, u
 /* ---- Results --------------------------------------------------------------------------------- */
 
 void cli_pool_succeed(struct cli_pool *pool) {
-    bool may_return = pool->cluster_id != 0 && take_census(pool).open_count > 1 &&
+    bool may_return = pool->cluster.returns_to_first && take_census(pool).open_count > 1 &&
                       !cli_routes_is_first(&pool->routes, &pool->current->route);
     for (struct connection *c = pool->connections; c < end_of(pool); c++) {
         if (c == pool->current)
@@ -421,11 +445,10 @@ void cli_pool_succeed(struct cli_pool *pool) {
 
 /* A TCP load balancer keeps a connection open although its member is dead or partitioned. So a
  * second connection to the same address may do better. */
-void cli_pool_fail(struct cli_pool *pool, enum rpc_code code) {
+void cli_pool_fail(struct cli_pool *pool) {
     struct connection *c = pool->current;
-    bool may_be_stuck = code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED;
     note_outage(pool);
-    allow_redial(pool, c, may_be_stuck ? c->replace_at_ms : UINT64_MAX);
+    allow_redial(pool, c, c->replace_at_ms);
     c->state = FAILED;
     pool->current = NULL;
 }
@@ -455,6 +478,7 @@ struct cli_pool *cli_pool_new(char (*addresses)[ADDRESS_BYTES_MAX], size_t count
     pool->routes.addresses = addresses;
     pool->routes.count = count;
     pool->credentials = credentials;
+    pool->generation = rpc_client_credentials_generation(credentials);
     pool->use = use;
     return pool;
 }

@@ -21,9 +21,21 @@ void cli_pool_free(struct cli_pool *pool);
 /* Before the first request. */
 void cli_pool_set_use(struct cli_pool *pool, enum rpc_client_use use);
 
-/* From now on, a pool for watches or renewals prefers this cluster in a failover, and returns to
- * its first address once that serves this cluster again. Borrows the login's token. */
-void cli_pool_set_cluster(struct cli_pool *pool, uint64_t cluster_id, const char *token);
+/* Asks a server for its status, with the caller's login. */
+typedef void cli_ask_status(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                            struct node_status *ret_status, struct rpc_outcome *ret_outcome);
+
+struct cli_cluster {
+    uint64_t id; /* 0: any cluster will do */
+    bool returns_to_first;
+    const char *token;   /* borrowed from the login */
+    cli_ask_status *ask; /* logs in again if the token has expired */
+    void *context;
+};
+
+/* From now on, a pool for watches or renewals prefers this cluster in a failover. It may also
+ * return to its first address once that serves this cluster again. */
+void cli_pool_set_cluster(struct cli_pool *pool, struct cli_cluster cluster);
 
 /* Dials this route next, unless it has been tried; or from now on only this route. */
 void cli_pool_prefer(struct cli_pool *pool, const struct cli_route *route);
@@ -45,9 +57,9 @@ uint64_t cli_pool_dialed_at_ms(const struct cli_pool *pool);
 /* The route that cli_pool_connect() has last reported on. At first, its address is empty. */
 const struct cli_route *cli_pool_route(const struct cli_pool *pool);
 
-/* How the attempt on cli_pool_client() has ended. A final refusal counts as a success. */
+/* How the attempt on cli_pool_client() has ended. Only CLI_ANOTHER_SERVER (retry.h) is a failure. */
 void cli_pool_succeed(struct cli_pool *pool);
-void cli_pool_fail(struct cli_pool *pool, enum rpc_code code);
+void cli_pool_fail(struct cli_pool *pool);
 
 /* Whether a dial of the address with this index is in progress, and if so, what it waits for. */
 bool cli_pool_is_dialing(const struct cli_pool *pool, size_t index,

@@ -1,40 +1,71 @@
 #include "phalanx/client/retry.h"
 
+#include "rpc/client/client.h"
+
 #include <string.h>
 
-/* What an answer says of the request. */
-enum verdict {
-    VERDICT_SETTLED,   /* answered: done, or compared and found different */
-    VERDICT_REFUSED,   /* not carried out, and repeating it would not help */
-    VERDICT_TRANSIENT, /* this server cannot do it now; another, or a later attempt, may */
-    VERDICT_BROKEN,    /* it failed midway: it may have been applied */
+/* What an outcome says about the attempts of a write. */
+enum fate {
+    SETTLED, /* the cluster has applied it, or compared and found a difference */
+    REFUSED, /* this attempt was not applied */
+    OPEN,    /* this attempt may have been applied */
 };
 
-static enum verdict verdict_of(enum rpc_code code) {
-    switch (code) {
-    case RPC_OK:
-    case RPC_FAILED_PRECONDITION: return VERDICT_SETTLED;
-    case RPC_INVALID_ARGUMENT:
-    case RPC_NOT_FOUND:
-    case RPC_ALREADY_EXISTS:
-    case RPC_PERMISSION_DENIED:
-    case RPC_OUT_OF_RANGE:
-    case RPC_UNIMPLEMENTED:
-    case RPC_UNAUTHENTICATED: return VERDICT_REFUSED;
-    case RPC_CANCELLED:
-    case RPC_DEADLINE_EXCEEDED:
-    case RPC_RESOURCE_EXHAUSTED:
-    case RPC_ABORTED:
-    case RPC_UNAVAILABLE: return VERDICT_TRANSIENT;
-    case RPC_UNKNOWN:
-    case RPC_INTERNAL:
-    case RPC_DATA_LOSS: return VERDICT_BROKEN;
-    }
-    return VERDICT_BROKEN; /* a code of a later version */
+/* The first row that matches decides. Its words are a part of the error's text, because etcd's API
+ * gives different errors one code, and a refused watch has only a text. */
+static const struct rule {
+    enum rpc_code code;
+    const char *words;
+    enum cli_remedy remedy;
+    enum fate fate;
+    enum cli_exit end;
+} rules[] = {
+    {RPC_OK, "", CLI_FINAL, SETTLED, CLI_EXIT_OK},
+    {RPC_FAILED_PRECONDITION, "not supported for learner", CLI_ANOTHER_SERVER, REFUSED,
+     CLI_EXIT_UNAVAILABLE},
+    {RPC_FAILED_PRECONDITION, "", CLI_FINAL, SETTLED, CLI_EXIT_PRECONDITION},
+    {RPC_NOT_FOUND, "", CLI_FINAL, REFUSED, CLI_EXIT_NOT_FOUND},
+    {RPC_ALREADY_EXISTS, "", CLI_FINAL, REFUSED, CLI_EXIT_ERROR},
+    {RPC_OUT_OF_RANGE, "", CLI_FINAL, REFUSED, CLI_EXIT_ERROR},
+
+    {RPC_UNAUTHENTICATED, "", CLI_LOG_IN, REFUSED, CLI_EXIT_ERROR},
+    {RPC_INVALID_ARGUMENT, "invalid auth token", CLI_LOG_IN, REFUSED, CLI_EXIT_ERROR},
+    {RPC_INVALID_ARGUMENT, "user name is empty", CLI_LOG_IN, REFUSED, CLI_EXIT_ERROR},
+    {RPC_INVALID_ARGUMENT, "revision of auth store is old", CLI_LOG_IN, REFUSED, CLI_EXIT_ERROR},
+
+    {RPC_INVALID_ARGUMENT, "code = Unavailable", CLI_ANOTHER_SERVER, REFUSED, CLI_EXIT_UNAVAILABLE},
+    {RPC_INVALID_ARGUMENT, "", CLI_BACK_OFF, REFUSED, CLI_EXIT_ERROR},
+    {RPC_PERMISSION_DENIED, "", CLI_BACK_OFF, REFUSED, CLI_EXIT_ERROR},
+    {RPC_UNIMPLEMENTED, "", CLI_BACK_OFF, REFUSED, CLI_EXIT_ERROR},
+
+    /* One side of a dial has refused the other's certificate. */
+    {RPC_UNAVAILABLE, RPC_AFTER_HANDSHAKE, CLI_BACK_OFF, REFUSED, CLI_EXIT_UNAVAILABLE},
+    {RPC_UNAVAILABLE, "connect: the certificate there", CLI_BACK_OFF, REFUSED,
+     CLI_EXIT_UNAVAILABLE},
+
+    {RPC_UNAVAILABLE, "", CLI_ANOTHER_SERVER, OPEN, CLI_EXIT_UNAVAILABLE},
+    {RPC_DEADLINE_EXCEEDED, "", CLI_ANOTHER_SERVER, OPEN, CLI_EXIT_UNAVAILABLE},
+    {RPC_RESOURCE_EXHAUSTED, "", CLI_ANOTHER_SERVER, OPEN, CLI_EXIT_UNAVAILABLE},
+    {RPC_ABORTED, "", CLI_ANOTHER_SERVER, OPEN, CLI_EXIT_UNAVAILABLE},
+    {RPC_CANCELLED, "", CLI_ANOTHER_SERVER, OPEN, CLI_EXIT_UNAVAILABLE},
+};
+
+/* An internal error, or a code of a later version. */
+static const struct rule otherwise = {RPC_UNKNOWN, "", CLI_BACK_OFF, OPEN, CLI_EXIT_ERROR};
+
+static const struct rule *rule_of(const struct rpc_outcome *outcome) {
+    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++)
+        if (outcome->code == rules[i].code && strstr(outcome->detail, rules[i].words) != NULL)
+            return &rules[i];
+    return &otherwise;
 }
 
-bool cli_retry_is_transient(enum rpc_code code) {
-    return verdict_of(code) == VERDICT_TRANSIENT;
+enum cli_remedy cli_remedy_of(const struct rpc_outcome *outcome) {
+    return rule_of(outcome)->remedy;
+}
+
+bool cli_exit_is_outage(enum cli_exit end) {
+    return end == CLI_EXIT_UNAVAILABLE || end == CLI_EXIT_UNKNOWN;
 }
 
 /* The servers have no room for another session. The client id was made for this request, and no
@@ -50,41 +81,28 @@ static bool is_one_client_too_many(const struct cli_retry *retry,
 /* A refusal says nothing about an earlier attempt. An answer to a request with an id does, as the
  * servers answer it the same way each time. */
 static void note(struct cli_retry *retry, const struct rpc_outcome *outcome) {
-    retry->code = outcome->code;
-    if (is_one_client_too_many(retry, outcome)) {
+    const struct rule *rule = rule_of(outcome);
+    retry->end = rule->end;
+    if (is_one_client_too_many(retry, outcome))
         retry->has_request_id = false;
-        return;
-    }
-    switch (verdict_of(outcome->code)) {
-    case VERDICT_SETTLED: retry->is_open = false; return;
-    case VERDICT_REFUSED: return;
-    case VERDICT_TRANSIENT:
-    case VERDICT_BROKEN: retry->is_open |= retry->is_write && !outcome->is_not_applied; return;
-    }
+    else if (rule->fate == SETTLED)
+        retry->is_open = false;
+    else
+        retry->is_open |= rule->fate == OPEN && retry->is_write && !outcome->is_not_applied;
 }
 
 enum cli_next cli_retry_next(struct cli_retry *retry, const struct rpc_outcome *outcome,
                              const char *asked) {
     note(retry, outcome);
     bool is_safe = !retry->is_write || retry->has_request_id || !retry->is_open;
-    if (!cli_retry_is_transient(outcome->code) || !is_safe)
+    if (retry->end != CLI_EXIT_UNAVAILABLE || !is_safe)
         return CLI_NEXT_STOP;
     bool names_another = outcome->leader[0] != '\0' && strcmp(outcome->leader, asked) != 0;
     return names_another ? CLI_NEXT_LEADER : CLI_NEXT_SERVER;
 }
 
 enum cli_exit cli_retry_exit(const struct cli_retry *retry) {
-    if (retry->code == RPC_OK)
-        return CLI_EXIT_OK;
-    if (retry->code == RPC_FAILED_PRECONDITION)
-        return CLI_EXIT_PRECONDITION;
-    if (retry->is_open)
-        return CLI_EXIT_UNKNOWN;
-    if (retry->code == RPC_NOT_FOUND)
-        return CLI_EXIT_NOT_FOUND;
-    if (cli_retry_is_transient(retry->code))
-        return CLI_EXIT_UNAVAILABLE;
-    return CLI_EXIT_ERROR;
+    return retry->is_open ? CLI_EXIT_UNKNOWN : retry->end;
 }
 
 /* These texts are part of etcd's and gRPC's interfaces; the codes have other meanings too. */

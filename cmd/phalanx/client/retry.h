@@ -1,4 +1,4 @@
-/* Decides whether to try again, and the exit status. No I/O. */
+/* Decides what an error means, whether to try again, and the exit status. No I/O. */
 #ifndef PHALANX_CLI_RETRY_H
 #define PHALANX_CLI_RETRY_H
 
@@ -7,13 +7,26 @@
 
 #include <stdbool.h>
 
+/* What helps after an outcome. One table in retry.c decides this for all commands. */
+enum cli_remedy {
+    CLI_FINAL,          /* nothing: this is the cluster's response */
+    CLI_ANOTHER_SERVER, /* or the same one a little later */
+    CLI_LOG_IN,         /* without a password, this is like the next */
+    CLI_BACK_OFF,       /* only an operator can help, so retries are rare, if the command goes on */
+};
+
+enum cli_remedy cli_remedy_of(const struct rpc_outcome *outcome);
+
+/* Whether a request that has ended with this status found no server that could serve it. */
+bool cli_exit_is_outage(enum cli_exit end);
+
 /* One request over all its attempts. Starts zeroed but for the first three. */
 struct cli_retry {
     bool is_write;
     bool has_request_id; /* a repeated write takes effect once; cleared if servers cannot keep it */
     bool id_is_ours;     /* the id was made for this request, and never used before */
     bool is_open;        /* some attempt may have been applied, and no answer has settled it */
-    enum rpc_code code;  /* of the newest attempt */
+    enum cli_exit end;   /* by the newest attempt alone */
 };
 
 enum cli_next {
@@ -25,9 +38,6 @@ enum cli_next {
 /* Record an attempt, and decide what to do next. `asked` is the address it went to. */
 enum cli_next cli_retry_next(struct cli_retry *retry, const struct rpc_outcome *outcome,
                              const char *asked);
-
-/* Whether another server, or a later attempt, may do better. */
-bool cli_retry_is_transient(enum rpc_code code);
 
 /* How the program ends when there is no further attempt. */
 enum cli_exit cli_retry_exit(const struct cli_retry *retry);

@@ -3,43 +3,45 @@
 #include "os/clock.h"
 #include "phalanx/client/backoff.h"
 
-/* A partitioned member ends a watch that needs a leader, but a proxy may stall it silently. */
+/* A partitioned member ends a watch, but a proxy may stall it silently. */
 #define REREAD_MS 90000
 
 /* A token expires unless requests use it, and without a password no login can replace it. */
 #define TOKEN_REREAD_MS 5000
 
-struct wait {
-    struct rpc_watch_request request;
-    cli_is_due *is_due;
-    void *context;
+struct waiting {
+    struct cli_wait *wait;
+    uint64_t reread_at_ms;
     bool has_begun; /* a server has answered */
 };
 
 static enum status stop_at_change(void *context, const struct kv_event *events, size_t count,
                                   int64_t revision) {
-    struct wait *wait = context;
+    struct waiting *waiting = context;
+    struct cli_wait *wait = waiting->wait;
     (void)events;
     (void)revision;
-    wait->has_begun = true;
-    return count > 0 || wait->is_due(wait->context) ? STATUS_ABORTED : STATUS_OK;
+    waiting->has_begun = true;
+    if (count > 0 || wait->is_due(wait->context))
+        return STATUS_ABORTED;
+    wait->is_reread = clock_ms() >= waiting->reread_at_ms;
+    return wait->is_reread ? STATUS_ABORTED : STATUS_OK;
 }
 
 /* However it ends, what has changed is read again. etcd's watch also calls its sink while idle. */
 static void attempt_wait(void *context, struct rpc_client *client, uint64_t timeout_ms,
                          struct rpc_outcome *ret_outcome) {
-    struct wait *wait = context;
-    rpc_client_etcd_watch(client, &wait->request, timeout_ms, stop_at_change, wait, ret_outcome);
-    if (wait->has_begun || ret_outcome->code == RPC_OUT_OF_RANGE)
+    struct waiting *waiting = context;
+    rpc_client_etcd_watch(client, &waiting->wait->request, timeout_ms, stop_at_change, waiting,
+                          ret_outcome);
+    if (waiting->has_begun || ret_outcome->code == RPC_OUT_OF_RANGE)
         ret_outcome->code = RPC_OK;
 }
 
-enum cli_exit cli_wait_for_change_until(struct cli_caller *caller, const char *command,
-                                        struct rpc_watch_request request, cli_is_due *is_due,
-                                        void *context) {
-    struct wait wait = {request, is_due, .context = context};
-    return cli_caller_read_keys(caller, command, request.key, request.is_prefix, attempt_wait,
-                                &wait);
+enum cli_exit cli_wait_for(struct cli_caller *caller, const char *command, struct cli_wait *wait) {
+    struct waiting waiting = {wait, .reread_at_ms = cli_reread_at_ms(caller)};
+    return cli_caller_read_keys(caller, command, wait->request.key, wait->request.is_prefix,
+                                attempt_wait, &waiting);
 }
 
 static bool is_past(void *until_ms) {
@@ -48,10 +50,18 @@ static bool is_past(void *until_ms) {
 
 enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
                                   struct rpc_watch_request request, uint64_t until_ms) {
-    return cli_wait_for_change_until(caller, command, request, is_past, &until_ms);
+    return cli_wait_for(caller, command,
+                        &(struct cli_wait){request, is_past, .context = &until_ms});
 }
 
-uint64_t cli_reread_at_ms(const struct cli_flags *flags) {
-    bool has_only_token = flags->token[0] != '\0' && flags->user[0] == '\0';
-    return clock_ms() + cli_jitter_ms(has_only_token ? TOKEN_REREAD_MS : REREAD_MS);
+uint64_t cli_reread_at_ms(const struct cli_caller *caller) {
+    return clock_ms() +
+           cli_jitter_ms(cli_caller_has_only_token(caller) ? TOKEN_REREAD_MS : REREAD_MS);
+}
+
+bool cli_watch_resume(struct rpc_outcome *outcome) {
+    if (cli_remedy_of(outcome) == CLI_FINAL)
+        return false;
+    outcome->code = RPC_OK;
+    return true;
 }

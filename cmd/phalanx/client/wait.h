@@ -1,21 +1,32 @@
-/* Waits for keys to change. */
+/* Waits for keys to change, and decides when they are read again without a change. */
 #ifndef PHALANX_CLI_WAIT_H
 #define PHALANX_CLI_WAIT_H
 
 #include "phalanx/client/caller.h"
 
 /* Returns once the keys may have changed, so that the caller reads them again: after an event, a
- * compaction or a lost connection, and at `until_ms` at the latest. Fails as cli_caller_read(). */
+ * compaction or a lost connection, at cli_reread_at_ms(), and at `until_ms` at the latest. Fails as
+ * cli_caller_read(). */
 enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
                                   struct rpc_watch_request request, uint64_t until_ms);
 
-/* Likewise, but until `is_due`, which it asks several times a second. */
 typedef bool cli_is_due(void *context);
-enum cli_exit cli_wait_for_change_until(struct cli_caller *caller, const char *command,
-                                        struct rpc_watch_request request, cli_is_due *is_due,
-                                        void *context);
+
+struct cli_wait {
+    struct rpc_watch_request request;
+    cli_is_due *is_due; /* is asked several times a second */
+    void *context;
+    bool is_reread; /* out: only the time of the reread has ended the wait */
+};
+
+/* Likewise, but until `is_due`. */
+enum cli_exit cli_wait_for(struct cli_caller *caller, const char *command, struct cli_wait *wait);
 
 /* When a command that begins to wait now should read its keys again, even without an event. */
-uint64_t cli_reread_at_ms(const struct cli_flags *flags);
+uint64_t cli_reread_at_ms(const struct cli_caller *caller);
+
+/* For the cli_attempt of a watch that had begun. Unless its end is final, the attempt counts as a
+ * success, so that the command continues with a new request. Returns whether it does. */
+bool cli_watch_resume(struct rpc_outcome *outcome);
 
 #endif

@@ -10,6 +10,7 @@
 
 #include "os/clock.h"
 #include "phalanx/client/pager.h"
+#include "phalanx/client/wait.h"
 #include "phalanx/import/copy.h"
 #include "phalanx/output/output.h"
 
@@ -31,8 +32,7 @@ struct mirror {
     int64_t last;              /* revision to end at, once a signal has come; 0: none has */
     uint64_t ask_at_ms;
     uint64_t answers;     /* of all watches so far */
-    enum cli_exit failed; /* the cluster refuses a change; or CLI_EXIT_OK */
-    bool is_cut;          /* the newest watch had answers, and ended in a way that passes */
+    enum cli_exit failed; /* the cluster or the source refuses a request; or CLI_EXIT_OK */
     bool must_copy;       /* changes alone do not make the cluster equal any more */
     bool is_over;
 };
@@ -78,11 +78,26 @@ static enum cli_exit hold_leases(struct mirror *mirror, int64_t *ids, size_t cou
                : cli_leases_end_others(&mirror->copy.leases, ids, count, revision, mirror->level);
 }
 
+/* Only a linearizable read shows how far the source is. A partitioned member lists its leases and
+ * names its revision too, but they are stale. */
+static enum cli_exit find_newest(struct mirror *mirror) {
+    const struct kv_request request = {.operation = KV_RANGE,
+                                       .range = {.span.key = kv_smallest_key(),
+                                                 .is_count_only = true}};
+    struct kv_response response;
+    enum cli_exit end = cli_caller_etcd(mirror->asker, "import", &request, NULL, true, &response);
+    if (end == CLI_EXIT_OK)
+        mirror->newest = response.revision;
+    return end;
+}
+
 /* Learn how far the source is, too. */
 static enum cli_exit compare_leases(struct mirror *mirror) {
     const struct kv_request request = {.operation = KV_LEASE_LIST};
     struct kv_response response;
-    enum cli_exit end = cli_caller_etcd(mirror->asker, "import", &request, NULL, true, &response);
+    enum cli_exit end = find_newest(mirror);
+    if (end == CLI_EXIT_OK)
+        end = cli_caller_etcd(mirror->asker, "import", &request, NULL, true, &response);
     if (end != CLI_EXIT_OK)
         return end;
     size_t count = response.lease_count;
@@ -90,7 +105,6 @@ static enum cli_exit compare_leases(struct mirror *mirror) {
     CHECK(ids != NULL);
     if (count > 0)
         memcpy(ids, response.leases, count * sizeof *ids);
-    mirror->newest = response.revision;
     end = hold_leases(mirror, ids, count, response.revision);
     free(ids);
     return end;
@@ -135,18 +149,13 @@ static enum cli_exit copy_all(struct mirror *mirror) {
     return end == CLI_EXIT_OK && !cli_output_flush() ? CLI_EXIT_ERROR : end;
 }
 
-/* Whether it is worth going on: servers that cannot answer now may do so later. */
-static bool is_passing(enum cli_exit end) {
-    return end == CLI_EXIT_OK || end == CLI_EXIT_UNAVAILABLE || end == CLI_EXIT_UNKNOWN;
-}
-
 /* Copies until all is there, or a failure will not pass. While nothing has been copied yet, servers
  * that do not answer count as one: their addresses may be wrong. */
 static enum cli_exit copy_again(struct mirror *mirror, bool waits) {
     enum cli_exit end = copy_all(mirror);
     while (end != CLI_EXIT_OK && signals == 0) {
         bool is_compacted = cli_caller_code(mirror->source) == RPC_OUT_OF_RANGE;
-        if (!is_compacted && !(waits && is_passing(end)))
+        if (!is_compacted && !(waits && cli_exit_is_outage(end)))
             break;
         if (is_compacted)
             cli_error("import: the source has compacted that revision: the remaining keys come "
@@ -203,13 +212,14 @@ static enum cli_exit apply(struct mirror *mirror, const struct kv_event *events,
 /* Between changes: the leases, the lag, and the signals. */
 static enum cli_exit look_around(struct mirror *mirror) {
     uint64_t now = clock_ms();
-    bool must_ask = now >= mirror->ask_at_ms || (signals > 0 && mirror->last == 0);
+    bool must_find_last = signals > 0 && mirror->last == 0;
+    bool must_ask = now >= mirror->ask_at_ms || must_find_last;
     enum cli_exit end = must_ask ? compare_leases(mirror) : CLI_EXIT_OK;
     if (must_ask)
         mirror->ask_at_ms = now + ASK_EVERY_MS;
     if (end == CLI_EXIT_OK)
         end = cli_leases_renew(&mirror->copy.leases);
-    if (signals > 0 && mirror->last == 0)
+    if (end == CLI_EXIT_OK && must_find_last)
         mirror->last = mirror->newest;
     mirror->is_over = signals > 1 || (mirror->last != 0 && mirror->level >= mirror->last);
     mirror->must_copy |= mirror->copy.leases.has_lost;
@@ -228,7 +238,7 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
     enum cli_exit end = mirror->must_copy ? CLI_EXIT_OK : apply(mirror, events, count);
     if (end == CLI_EXIT_OK)
         end = look_around(mirror);
-    if (!is_passing(end))
+    if (!cli_exit_is_outage(end))
         mirror->failed = end;
     return end == CLI_EXIT_OK && !mirror->is_over && !mirror->must_copy ? STATUS_OK
                                                                         : STATUS_ABORTED;
@@ -241,25 +251,26 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
     uint64_t before = mirror->answers;
     rpc_client_etcd_watch(client, &all, timeout_ms, take, mirror, ret_outcome);
     mirror->must_copy |= ret_outcome->code == RPC_OUT_OF_RANGE;
-    mirror->is_cut = mirror->answers > before && ret_outcome->code != RPC_INVALID_ARGUMENT;
-    if (mirror->is_cut || mirror->must_copy)
+    if (mirror->must_copy)
         ret_outcome->code = RPC_OK; /* for this round of attempts */
+    else if (mirror->answers > before)
+        (void)cli_watch_resume(ret_outcome);
 }
 
 /* Until it is over, or another copy is needed. A source that is away may come back. */
 static enum cli_exit follow(struct mirror *mirror) {
-    enum cli_exit end = CLI_EXIT_OK;
-    while (is_passing(end) && mirror->failed == CLI_EXIT_OK && !mirror->is_over &&
-           !mirror->must_copy) {
-        end = cli_caller_read_keys(mirror->source, "import", (struct bytes){0}, true, attempt,
-                                   mirror);
+    while (mirror->failed == CLI_EXIT_OK && !mirror->is_over && !mirror->must_copy) {
+        enum cli_exit end = cli_caller_read_keys(mirror->source, "import", (struct bytes){0}, true,
+                                                 attempt, mirror);
         if (end == CLI_EXIT_OK)
             continue;
+        if (!cli_exit_is_outage(end))
+            mirror->failed = end;
         mirror->is_over = signals > 0;
         (void)cli_leases_renew(&mirror->copy.leases); /* if not, the keys are copied again */
     }
     cli_progress_close(&mirror->copy.progress);
-    return mirror->failed != CLI_EXIT_OK ? mirror->failed : is_passing(end) ? CLI_EXIT_OK : end;
+    return mirror->failed;
 }
 
 /* ---- The command ----------------------------------------------------------------------------- */
@@ -344,6 +355,11 @@ static enum cli_exit import_into(void *context, struct cli_caller *caller) {
     if (mirror->source == NULL)
         return CLI_EXIT_USAGE;
     mirror->asker = cli_caller_new_beside(caller, &source);
+    if (source.follows) {
+        cli_caller_set_use(mirror->source, RPC_USE_WATCHES);
+        cli_caller_set_use(mirror->asker, RPC_USE_WATCHES);
+        cli_caller_set_use(caller, RPC_USE_WATCHES);
+    }
     enum cli_exit end = cli_copy_init(&mirror->copy, mirror->invocation->flags, caller, "import");
     if (end == CLI_EXIT_OK)
         end = run(mirror);

@@ -85,7 +85,7 @@ static void revoke_lease(struct cli_keeper *keeper, struct cli_caller *caller) {
         return;
     cli_caller_expect(caller, RPC_NOT_FOUND);
     enum cli_exit end = cli_lease_revoke(caller, keeper->command, keeper->lease);
-    if (end != CLI_EXIT_UNAVAILABLE && end != CLI_EXIT_UNKNOWN)
+    if (!cli_exit_is_outage(end))
         keeper->lease = 0;
 }
 
@@ -173,15 +173,27 @@ static void report_lingering(struct cli_keeper *keeper) {
               keeper->command, keeper->program);
 }
 
+/* A refusal may be over before the backoff is. So a lock ignores the backoff shortly before its job
+ * would be stopped. */
+static bool may_renew(struct cli_keeper *keeper, uint64_t now_ms) {
+    uint64_t stop_at_ms = keeper->end_at_ms - notice_ms(keeper);
+    bool is_last_chance =
+        keeper->is_lock && now_ms < stop_at_ms && now_ms + notice_ms(keeper) >= stop_at_ms;
+    return is_last_chance || !cli_caller_is_backing_off(keeper->caller);
+}
+
 /* Releases the mutex during the request. Returns the time of the next renewal. */
 static uint64_t renew(struct cli_keeper *keeper) {
     uint64_t sent_at_ms = clock_ms();
     int64_t lease = keeper->lease, ttl_s = 0;
     if (lease == 0 || keeper->is_lost)
         return sent_at_ms + keeper->ttl_ms;
-    pthread_mutex_unlock(&keeper->lock);
-    enum cli_exit end = cli_lease_renew(keeper->caller, keeper->command, lease, &ttl_s);
-    pthread_mutex_lock(&keeper->lock);
+    enum cli_exit end = CLI_EXIT_ERROR;
+    if (may_renew(keeper, sent_at_ms)) {
+        pthread_mutex_unlock(&keeper->lock);
+        end = cli_lease_renew(keeper->caller, keeper->command, lease, &ttl_s);
+        pthread_mutex_lock(&keeper->lock);
+    }
     keeper->is_unreachable = end != CLI_EXIT_OK;
     if (lease != keeper->lease || keeper->is_lost)
         return sent_at_ms;

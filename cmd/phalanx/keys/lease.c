@@ -106,7 +106,7 @@ static enum cli_exit keep_alive(void *context, struct cli_caller *caller) {
         enum cli_exit end = cli_lease_renew(caller, "lease keep-alive", order->number, &ttl_s);
         if (end == CLI_EXIT_NOT_FOUND)
             return no_such_lease(order);
-        if ((end == CLI_EXIT_UNAVAILABLE || end == CLI_EXIT_UNKNOWN) && clock_ms() < expires_at_ms)
+        if (cli_exit_is_outage(end) && clock_ms() < expires_at_ms)
             continue;
         if (end != CLI_EXIT_OK)
             return end;

@@ -12,9 +12,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A watch at a partitioned member stays silent, so the keys are also read at this interval. */
-#define RECHECK_MS 10000
-
 /* Our place in a queue. */
 struct place {
     const struct cli_invocation *invocation;
@@ -35,7 +32,7 @@ static enum cli_exit wait_for_change(const struct place *place, struct bytes key
                                      int64_t revision) {
     return cli_wait_for_change(place->caller, place->invocation->command->name,
                                (struct rpc_watch_request){key, is_prefix, .from = revision + 1},
-                               least(place->give_up_at_ms, clock_ms() + RECHECK_MS));
+                               place->give_up_at_ms);
 }
 
 /* ---- The queue ----------------------------------------------------------------------------- */
@@ -96,7 +93,7 @@ static enum cli_exit wait_in_queue(struct place *place) {
         struct kv_response response;
         enum cli_exit end = read_queue(place, KV_SORT_DESCENDING, 2, place->revision, &response);
         bool is_late = clock_ms() >= place->give_up_at_ms;
-        if (end == CLI_EXIT_UNAVAILABLE && !is_late)
+        if (cli_exit_is_outage(end) && !is_late)
             continue;
         if (end != CLI_EXIT_OK)
             return end;
@@ -119,7 +116,7 @@ static enum cli_exit wait_in_queue(struct place *place) {
         if (is_late)
             return CLI_EXIT_GAVE_UP;
         end = wait_for_change(place, bytes_of(key, len), false, response.revision);
-        if (end != CLI_EXIT_OK && end != CLI_EXIT_UNAVAILABLE)
+        if (end != CLI_EXIT_OK && !cli_exit_is_outage(end))
             return end;
     }
 }
@@ -165,7 +162,7 @@ static void wait_for_loss(struct place *place) {
         cli_caller_expect(place->caller, RPC_UNAVAILABLE);
         if (end != CLI_EXIT_OK ||
             wait_for_change(place, key, false, response.revision) != CLI_EXIT_OK)
-            (void)sleep(1);
+            cli_caller_back_off(place->caller);
     }
 }
 
@@ -222,7 +219,7 @@ static enum cli_exit observe(void *context, struct cli_caller *caller) {
     for (bool is_first = true;; is_first = false) {
         struct kv_response response;
         enum cli_exit end = read_queue(place, KV_SORT_ASCENDING, 1, 0, &response);
-        if (end == CLI_EXIT_UNAVAILABLE && !is_first)
+        if (cli_exit_is_outage(end) && !is_first)
             continue;
         if (end != CLI_EXIT_OK)
             return end;
@@ -234,7 +231,7 @@ static enum cli_exit observe(void *context, struct cli_caller *caller) {
         if (!cli_output_flush())
             return CLI_EXIT_ERROR;
         end = wait_for_change(place, place->prefix, true, response.revision);
-        if (end != CLI_EXIT_OK && end != CLI_EXIT_UNAVAILABLE)
+        if (end != CLI_EXIT_OK && !cli_exit_is_outage(end))
             return end;
     }
 }

@@ -22,7 +22,6 @@ struct registration {
     const char *problem; /* the last one reported; NULL: none */
     bool is_healthy;     /* by the last check */
     uint64_t check_at_ms;
-    uint64_t reread_at_ms;
 };
 
 static void report(struct registration *r, const char *problem) {
@@ -56,10 +55,10 @@ static void run_check_if_due(struct registration *r) {
 }
 
 /* Checks run while the watch stays open. */
-static bool is_wait_over(void *context) {
+static bool has_failed_check(void *context) {
     struct registration *r = context;
     run_check_if_due(r);
-    return !r->is_healthy || clock_ms() >= r->reread_at_ms;
+    return !r->is_healthy;
 }
 
 /* Puts the key if it was last written before `revision`. An absent key counts as written at 0. */
@@ -112,11 +111,11 @@ static enum cli_exit maintain(struct registration *r) {
     }
     if (end != CLI_EXIT_OK)
         return end;
-    const struct rpc_watch_request changes = {r->put.key, .from = response.revision + 1,
-                                              .needs_leader = true};
-    r->reread_at_ms = cli_reread_at_ms(r->invocation->flags);
-    end = cli_wait_for_change_until(r->caller, "register", changes, is_wait_over, r);
-    if (clock_ms() < r->reread_at_ms) /* after an event, check before the key is put again */
+    struct cli_wait wait = {{r->put.key, .from = response.revision + 1},
+                            has_failed_check,
+                            .context = r};
+    end = cli_wait_for(r->caller, "register", &wait);
+    if (!wait.is_reread) /* after an event, check before the key is put again */
         r->check_at_ms = 0;
     return end;
 }
@@ -129,14 +128,15 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
     cli_caller_set_use(caller, RPC_USE_WATCHES);
     r->keeper = cli_keeper_new(r->invocation, caller, false);
     enum cli_exit end = begin(r);
-    if (end != CLI_EXIT_OK && end != CLI_EXIT_UNAVAILABLE && end != CLI_EXIT_UNKNOWN)
+    if (end != CLI_EXIT_OK && !cli_exit_is_outage(end))
         cli_keeper_exit(r->keeper, caller, end);
     r->job.environment = cli_environment_new((char *const[]){NULL}, 0);
     cli_keeper_start(r->keeper, caller, r->job);
     for (;;) { /* the keeper ends the process */
         run_check_if_due(r);
         bool has_failed =
-            r->is_healthy && (r->started == 0 ? begin(r) : maintain(r)) != CLI_EXIT_OK;
+            r->is_healthy && (cli_caller_is_backing_off(caller) ||
+                              (r->started == 0 ? begin(r) : maintain(r)) != CLI_EXIT_OK);
         if (!r->is_healthy) {
             cli_keeper_release(r->keeper, caller);
             report(r, "not registered, because the check fails");

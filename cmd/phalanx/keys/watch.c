@@ -1,6 +1,6 @@
 /* watch: prints each change, or runs a command for it, and goes on after failures. */
 #include "phalanx/argument.h"
-#include "phalanx/client/caller.h"
+#include "phalanx/client/wait.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/origin.h"
 #include "phalanx/keys/shell.h"
@@ -11,10 +11,12 @@
 
 struct watch {
     const struct cli_invocation *invocation;
+    struct cli_caller *caller;
     struct rpc_watch_request request;
-    uint64_t answers; /* of all servers so far */
-    bool is_cut;      /* the newest stream had answers, and ended in a way that passes */
-    bool is_over;     /* nobody reads what is printed */
+    uint64_t cluster_id; /* of the newest server; 0: not known */
+    uint64_t answers;    /* of all servers so far */
+    bool is_cut;         /* the newest stream had answers, and ended in a way that passes */
+    bool is_over;        /* nobody reads what is printed */
     struct cli_caller *origin_caller; /* with -origin; the other one is busy with the stream */
     enum cli_exit end;                /* of reading origins */
 };
@@ -61,7 +63,7 @@ static size_t tell_with_origins(struct watch *watch, const struct kv_event *even
     do
         watch->end = cli_origins_visit(watch->origin_caller, watch->invocation->command->name,
                                        events, count, tell, watch, &told);
-    while (watch->end == CLI_EXIT_UNAVAILABLE);
+    while (cli_exit_is_outage(watch->end));
     return told;
 }
 
@@ -86,31 +88,42 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
 
 /* ---- Answers ------------------------------------------------------------------------------- */
 
-/* Whether another server, or the same one later, goes on where this one ended. */
-static bool is_passing(enum rpc_code code) {
-    return code == RPC_UNAVAILABLE || code == RPC_CANCELLED || code == RPC_INTERNAL ||
-           code == RPC_UNKNOWN || code == RPC_RESOURCE_EXHAUSTED || code == RPC_DEADLINE_EXCEEDED;
+/* A watch's responses do not name the cluster. The watch does not return to its first address,
+ * because a new stream could fail where the old one works: after a compaction, or with an expired
+ * token. False: this server does not serve. */
+static bool ask_cluster(struct watch *watch, struct rpc_client *client, uint64_t timeout_ms,
+                        struct rpc_outcome *ret_outcome) {
+    struct node_status status;
+    char version[VERSION_BYTES_MAX];
+    rpc_client_status(client, timeout_ms, &status, version, sizeof version, ret_outcome);
+    watch->cluster_id = ret_outcome->code == RPC_OK ? status.cluster_id : 0;
+    return cli_remedy_of(ret_outcome) != CLI_ANOTHER_SERVER;
 }
 
 static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
                     struct rpc_outcome *ret_outcome) {
     struct watch *watch = context;
     uint64_t before = watch->answers;
+    if (!ask_cluster(watch, client, timeout_ms, ret_outcome))
+        return;
     rpc_client_watch(client, &watch->request, timeout_ms, take, watch, ret_outcome);
-    watch->is_cut = watch->answers > before && is_passing(ret_outcome->code);
-    if (watch->is_over || watch->is_cut)
-        ret_outcome->code = RPC_OK; /* for this round of attempts */
+    if (watch->answers > before) {
+        cli_caller_stay_in(watch->caller, watch->cluster_id);
+        watch->is_cut = cli_watch_resume(ret_outcome);
+    }
+    if (watch->is_over)
+        ret_outcome->code = RPC_OK;
 }
 
 /* Once a server has answered, there is no end but the user's, or that of history. */
 static enum cli_exit follow(void *context, struct cli_caller *caller) {
     struct watch *watch = context;
     enum cli_exit end = CLI_EXIT_OK;
-    do
+    do {
+        watch->is_cut = false;
         end = cli_caller_read_keys(caller, watch->invocation->command->name, watch->request.key,
                                    watch->request.is_prefix, attempt, watch);
-    while (!watch->is_over &&
-           (watch->is_cut || (watch->answers > 0 && end == CLI_EXIT_UNAVAILABLE)));
+    } while (!watch->is_over && (watch->is_cut || (watch->answers > 0 && cli_exit_is_outage(end))));
     return end == CLI_EXIT_OK ? watch->end : end;
 }
 
@@ -120,7 +133,10 @@ static enum cli_exit run_body(void *context, struct cli_caller *caller) {
     if (flags->wants_origin &&
         (watch->origin_caller = cli_caller_new_beside(caller, flags)) == NULL)
         return CLI_EXIT_USAGE;
+    if (watch->origin_caller != NULL)
+        cli_caller_set_use(watch->origin_caller, RPC_USE_WATCHES);
     cli_caller_set_use(caller, RPC_USE_WATCHES);
+    watch->caller = caller;
     enum cli_exit end = follow(watch, caller);
     cli_caller_free(watch->origin_caller);
     return end;

@@ -27,7 +27,6 @@
 #define RECHECKS_MAX 10
 
 #define PAUSE_MS 50 /* between updates, so that a burst of writes causes few reloads */
-#define RETRY_MS 1000
 
 #define CHECK_TIMEOUT_MS 60000 /* by default. Unchecked files are in place meanwhile */
 
@@ -237,7 +236,7 @@ static bool wait_for_changes(struct mirror *m, bool is_current) {
     uint64_t recheck_ms = RECHECK_MS + m->reader.size;
     bool may_stage = is_current && m->reader.size > SMALL_SIZE_MAX &&
                      clock_ms() < m->full_at_ms + RECHECKS_MAX * recheck_ms;
-    m->reread_at_ms = should_repeat(m) ? 0 : cli_reread_at_ms(m->flags);
+    m->reread_at_ms = should_repeat(m) ? 0 : cli_reread_at_ms(m->reader.caller);
     mirror_tree_begin(&m->tree, true);
     (void)poll(NULL, 0, may_stage ? PAUSE_MS : 0);
     m->recheck_at_ms = clock_ms() + recheck_ms;
@@ -245,8 +244,10 @@ static bool wait_for_changes(struct mirror *m, bool is_current) {
         mirror_tree_is_in_place(&m->tree))
         return true;
     (void)mirror_tree_end(&m->tree); /* there is nothing to roll back */
-    (void)poll(NULL, 0,
-               m->is_trusted && cli_caller_code(m->reader.caller) == RPC_OK ? PAUSE_MS : RETRY_MS);
+    if (m->is_trusted && cli_caller_code(m->reader.caller) == RPC_OK)
+        (void)poll(NULL, 0, PAUSE_MS);
+    else
+        cli_caller_back_off(m->reader.caller);
     return false;
 }
 
@@ -269,8 +270,8 @@ static enum cli_exit follow(struct mirror *m) {
             return status;
         if (end == CLI_EXIT_OK || m->refusal != REFUSAL_NONE)
             is_staged = wait_for_changes(m, end == CLI_EXIT_OK);
-        else if (m->has_updated || end == CLI_EXIT_UNAVAILABLE)
-            (void)poll(NULL, 0, RETRY_MS);
+        else if (m->has_updated || cli_exit_is_outage(end))
+            cli_caller_back_off(m->reader.caller);
         else
             return end;
     }

@@ -5,11 +5,6 @@
 #include "phalanx/client/pager.h"
 #include "phalanx/output/output.h"
 
-#include <poll.h>
-
-/* Time for the reporter to fail too, so that the next watch omits its key. */
-#define DENIED_PAUSE_MS 1000
-
 /* Beyond this many changes, the whole prefix is read. */
 #define CHANGES_MAX 256
 
@@ -165,6 +160,7 @@ struct watch {
     size_t attempt_count;
     size_t change_count;
     int64_t newest; /* the server's revision when the watch began; 0: it has not */
+    bool is_denied; /* it was refused, perhaps only for the report's key */
     bool is_done;   /* this side has ended the watch */
 };
 
@@ -199,7 +195,7 @@ static void attempt_watch(void *context, struct rpc_client *client, uint64_t tim
     struct watch *w = context;
     const struct rpc_watch_request request = {bytes_of_text(w->reader.tree->prefix), true,
                                               .from = w->reader.source.revision + 1,
-                                              .needs_leader = true, .extra_key = w->report_key};
+                                              .extra_key = w->report_key};
     /* A new connection may lead to a restored cluster, so the keys are read again first. */
     if (cli_caller_dialed_at_ms(w->reader.caller) != w->dialed_at_ms) {
         *ret_outcome = (struct rpc_outcome){.code = RPC_OK};
@@ -210,10 +206,8 @@ static void attempt_watch(void *context, struct rpc_client *client, uint64_t tim
     if (w->report_key.len > 0)
         mirror_reporter_set_watched(w->reader.reporter, false);
     /* The reporter or the next read explains a missing permission. */
-    bool is_denied = w->report_key.len > 0 && ret_outcome->code == RPC_INVALID_ARGUMENT;
-    if (is_denied)
-        (void)poll(NULL, 0, DENIED_PAUSE_MS);
-    if (is_denied || w->newest != 0 || ret_outcome->code == RPC_OUT_OF_RANGE)
+    w->is_denied = w->report_key.len > 0 && ret_outcome->code == RPC_INVALID_ARGUMENT;
+    if (w->is_denied || w->newest != 0 || ret_outcome->code == RPC_OUT_OF_RANGE)
         ret_outcome->code = RPC_OK;
 }
 
@@ -222,11 +216,12 @@ bool mirror_read_changes(struct mirror_reader *r, bool may_stage, cli_is_due *is
     struct watch w = {*r, .is_due = is_due, .context = context, .is_staging = may_stage};
     struct kv_response response;
     w.dialed_at_ms = cli_caller_dialed_at_ms(r->caller);
-    if (r->reporter != NULL)
+    if (r->reporter != NULL && !r->is_report_denied)
         w.report_key = mirror_reporter_key_to_watch(r->reporter);
     r->is_continuous = cli_caller_read_keys(r->caller, "mirror", bytes_of_text(r->tree->prefix),
                                             true, attempt_watch, &w) == CLI_EXIT_OK &&
                        w.is_done && w.attempt_count == 1 && w.newest >= r->source.revision;
+    r->is_report_denied = w.is_denied;
     if (!r->is_continuous || !w.is_staging || w.change_count == 0 || r->tree->has_conflict)
         return false;
     r->source.revision = r->source.last_change = w.reader.source.last_change;

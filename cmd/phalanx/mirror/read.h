@@ -17,8 +17,9 @@ struct mirror_reader {
     int64_t key_count;
     int64_t folder_key_count;
     raft_term term;
-    uint64_t size;      /* keys plus KiB, at the last full read */
-    bool is_continuous; /* an unbroken watch connects the last read with the one before */
+    uint64_t size;         /* keys plus KiB, at the last full read */
+    bool is_report_denied; /* in the last watch, so the next one omits that key */
+    bool is_continuous;    /* an unbroken watch connects the last read with the one before */
 };
 
 /* These fail as cli_caller_etcd(). A compaction can overtake the read: RPC_OUT_OF_RANGE. If only

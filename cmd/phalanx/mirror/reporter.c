@@ -26,13 +26,14 @@ struct mirror_reporter {
     int64_t ttl_s;
     pthread_t thread;
     atomic_bool is_watched;
-    atomic_bool may_differ; /* the key or the report may have changed since they were compared */
-    _Atomic enum rpc_code failure; /* of the last attempt, which is not logged again */
+    atomic_bool may_differ;    /* the key or the report may have changed since they were compared */
+    _Atomic enum cli_exit end; /* of the last attempt to publish */
     /* Only the thread uses these. */
     struct cli_caller *caller;
-    int64_t lease;       /* 0: none */
-    int64_t rival_lease; /* of another mirror that has overwritten the key; 0: none */
-    bool has_written;    /* with this lease. Until then, another lease is that of a predecessor */
+    enum cli_exit call_end; /* of the last request */
+    int64_t lease;          /* 0: none */
+    int64_t rival_lease;    /* of another mirror that has overwritten the key; 0: none */
+    bool has_written; /* with this lease. Until then, another lease is that of a predecessor */
     /* The lock protects the rest. */
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -46,8 +47,10 @@ struct mirror_reporter {
 
 static bool call(struct mirror_reporter *r, struct kv_request request, const struct kv_txn *txn,
                  struct kv_response *ret_response) {
-    cli_caller_expect(r->caller, r->failure);
-    return cli_caller_etcd(r->caller, COMMAND, &request, txn, true, ret_response) == CLI_EXIT_OK;
+    if (cli_exit_is_outage(r->end)) /* it is logged already */
+        cli_caller_expect(r->caller, cli_caller_code(r->caller));
+    r->call_end = cli_caller_etcd(r->caller, COMMAND, &request, txn, true, ret_response);
+    return r->call_end == CLI_EXIT_OK;
 }
 
 static bool keep_lease(struct mirror_reporter *r) {
@@ -103,15 +106,15 @@ static bool keep_key(struct mirror_reporter *r, const struct mirror_report *repo
 
 static bool keep_key_if_needed(struct mirror_reporter *r, const struct mirror_report *report) {
     bool is_known = !atomic_exchange(&r->may_differ, false) && r->is_watched && r->has_written &&
-                    r->failure == RPC_OK;
+                    r->end == CLI_EXIT_OK;
     return is_known || keep_key(r, report);
 }
 
 static void publish(struct mirror_reporter *r, const struct mirror_report *report) {
     if (keep_lease(r) && forget_stopped_rival(r) && keep_key_if_needed(r, report) &&
-        r->failure != RPC_OK)
+        r->end != CLI_EXIT_OK)
         cli_error("mirror: the report in %s is up to date again", r->key);
-    r->failure = cli_caller_code(r->caller);
+    r->end = r->call_end;
 }
 
 /* ---- The thread ------------------------------------------------------------------------------ */
@@ -125,7 +128,7 @@ static void raise_flag(struct mirror_reporter *r, bool *flag) {
 
 /* Waits for a new report or the next renewal. False: the reporter is stopping. */
 static bool wait_for_report(struct mirror_reporter *r, struct mirror_report *ret_report) {
-    bool is_outage = r->failure == RPC_UNAVAILABLE || r->failure == RPC_DEADLINE_EXCEEDED;
+    bool is_outage = cli_exit_is_outage(r->end);
     uint64_t pause_ms = least((uint64_t)r->ttl_s * 1000 / RENEWALS_PER_TTL, RENEWAL_MS_MAX);
     const struct timespec until = clock_after(is_outage ? 0 : pause_ms); /* the caller backs off */
     pthread_mutex_lock(&r->lock);
@@ -144,7 +147,7 @@ static bool wait_for_report(struct mirror_reporter *r, struct mirror_report *ret
 static void *run(void *context) {
     struct mirror_reporter *r = context;
     for (struct mirror_report report; wait_for_report(r, &report);)
-        if (report.state != MIRROR_UNKNOWN)
+        if (report.state != MIRROR_UNKNOWN && !cli_caller_is_backing_off(r->caller))
             publish(r, &report);
     cli_caller_expect(r->caller, RPC_NOT_FOUND);
     if (r->lease != 0)
@@ -181,7 +184,7 @@ void mirror_reporter_set(struct mirror_reporter *r, const struct mirror_report *
 }
 
 struct bytes mirror_reporter_key_to_watch(struct mirror_reporter *r) {
-    return bytes_of_text(r->failure == RPC_OK ? r->key : "");
+    return bytes_of_text(r->end == CLI_EXIT_OK ? r->key : "");
 }
 
 void mirror_reporter_set_watched(struct mirror_reporter *r, bool is_watched) {

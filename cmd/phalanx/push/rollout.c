@@ -11,9 +11,6 @@
 
 #define PAUSE_MS 50 /* between two reads, so that a burst of reports causes few */
 
-/* A watch at a partitioned member stays silent, so the reports are also read at this interval. */
-#define RECHECK_MS 5000
-
 static enum cli_exit read_reports(struct push_rollout *r, const char *command) {
     const struct bytes pushed = bytes_of_text(r->pushed->folder->prefix);
     enum cli_exit end = mirror_hosts_read(&r->all, r->caller, command, r->scope);
@@ -156,7 +153,7 @@ enum cli_exit push_rollout_wait(struct push_rollout *r) {
                   tally.total, tally.total + tally.missing);
     for (;;) {
         enum cli_exit end = update_verdicts(r);
-        if (end != CLI_EXIT_OK && end != CLI_EXIT_UNAVAILABLE &&
+        if (end != CLI_EXIT_OK && !cli_exit_is_outage(end) &&
             cli_caller_code(r->caller) != RPC_OUT_OF_RANGE)
             return end;
         tally = mirror_tally(&r->all, r->pushed->flags);
@@ -166,8 +163,7 @@ enum cli_exit push_rollout_wait(struct push_rollout *r) {
         const struct rpc_watch_request changes = {bytes_of_text(r->scope), true,
                                                   .from = r->all.revision + 1};
         if (end == CLI_EXIT_OK) /* after a failure, the next read fails too */
-            (void)cli_wait_for_change(r->caller, "push", changes,
-                                      least(give_up_at_ms, clock_ms() + RECHECK_MS));
+            (void)cli_wait_for_change(r->caller, "push", changes, give_up_at_ms);
         (void)poll(NULL, 0, PAUSE_MS);
     }
 }

@@ -4,6 +4,7 @@
 #include "rpc/transport/channel.h"
 #include "rpc/transport/credentials.h"
 #include "rpc/transport/metadata.h"
+#include "rpc/transport/tls_client.h"
 
 #include <grpc/byte_buffer.h>
 #include <grpc/support/time.h>
@@ -42,6 +43,7 @@ static void open_channel(struct rpc_client *client) {
     if (client->channel != NULL)
         grpc_channel_destroy(client->channel);
     client->lookup_version = resolver_refresh(client->address, 0);
+    client->handshakes = rpc__tls_client_handshakes();
     client->channel = rpc__channel_new(client->address, client->credentials, &config);
 }
 
@@ -127,6 +129,14 @@ void rpc_client_set_credentials(struct rpc_client *client, struct rpc_credential
     client->credentials = credentials;
     client->generation = generation;
     open_channel(client);
+}
+
+struct node_certificate rpc_client_certificate(struct rpc_credentials *credentials) {
+    return rpc__credentials_certificate(credentials);
+}
+
+uint64_t rpc_client_credentials_generation(const struct rpc_credentials *credentials) {
+    return rpc__credentials_generation(credentials);
 }
 
 void rpc_client_set_route(struct rpc_client *client, const char *route) {

@@ -7,6 +7,7 @@
 #include "base/status.h"
 #include "kv/kv.h"
 #include "node/backup_taking.h"
+#include "node/node_certificate.h"
 #include "node/node_clients.h"
 #include "node/node_report.h"
 #include "node/revision_floor.h"
@@ -41,6 +42,12 @@ void rpc_client_free(struct rpc_client *client);
  * calls do by themselves. Not while another thread starts a call. */
 void rpc_client_set_credentials(struct rpc_client *client, struct rpc_credentials *credentials);
 
+/* The certificate that clients present with these credentials, which must include one. */
+struct node_certificate rpc_client_certificate(struct rpc_credentials *credentials);
+
+/* Changes whenever new files are loaded. It is 0 for plaintext. */
+uint64_t rpc_client_credentials_generation(const struct rpc_credentials *credentials);
+
 /* Connects to `route`, an ip:port, in place of resolving the address. TLS still verifies the
  * address. Before the first call. */
 void rpc_client_set_route(struct rpc_client *client, const char *route);
@@ -63,6 +70,9 @@ void rpc_client_supervise_watches(struct rpc_client *client, rpc_client_should_l
                                   void *context);
 
 enum rpc_connection { RPC_CONNECTED, RPC_CONNECTING, RPC_DISCONNECTED };
+
+/* Ends the reason of a failed dial if the server has probably refused the client's certificate. */
+#define RPC_AFTER_HANDSHAKE "after the TLS handshake"
 
 /* Begins to connect unless it has, and waits up to timeout_ms for success or failure. With
  * RPC_DISCONNECTED, `ret_outcome` says why. */
@@ -184,14 +194,14 @@ struct rpc_watch_request {
     int64_t from;   /* the first revision; 0: the next one */
     /* The rest is for etcd's API only. */
     bool omits_puts;
-    bool needs_leader;      /* a member that has lost its leader for long ends the watch */
     struct bytes extra_key; /* is watched too, with responses of its own; empty: none */
 };
 typedef enum status rpc_watch_sink(void *context, const struct kv_event *events, size_t count,
                                    int64_t revision);
 
 /* Lasts until the server or the sink ends it, as above. timeout_ms limits the wait for the first
- * answer, which comes at once. */
+ * answer, which comes at once. A member without a leader refuses the watch with RPC_UNAVAILABLE, or
+ * ends it after some election timeouts. */
 void rpc_client_watch(struct rpc_client *client, const struct rpc_watch_request *request,
                       uint64_t timeout_ms, rpc_watch_sink *sink, void *context,
                       struct rpc_outcome *ret_outcome);

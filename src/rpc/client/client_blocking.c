@@ -4,6 +4,7 @@
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_inspect.h"
+#include "rpc/transport/tls_client.h"
 
 #include <stdio.h>
 
@@ -44,6 +45,14 @@ static void wait_for_completion(struct rpc_client *client, struct rpc_completion
     rpc__client_review(&client->queue->finished->end);
 }
 
+/* gRPC reports a refused client certificate like a load balancer that has no backend, but only a
+ * server shows its certificate first. A concurrent dial that reaches a server can be taken for this
+ * one. */
+static bool was_closed_after_handshake(const struct rpc_client *client, const char *cause) {
+    return strstr(cause, "Socket closed") != NULL &&
+           client->handshakes != rpc__tls_client_handshakes();
+}
+
 /* Why a connection failed is told only to calls. So make one that asks for nothing: it fails at
  * once, and should it get through after all, no harm is done. */
 static void explain(struct rpc_client *client, struct rpc_outcome *ret_outcome) {
@@ -55,7 +64,8 @@ static void explain(struct rpc_client *client, struct rpc_outcome *ret_outcome) 
     bool is_telling = completion.outcome.code == RPC_UNAVAILABLE && last != NULL;
     rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "cannot connect");
     if (is_telling)
-        snprintf(ret_outcome->detail, sizeof ret_outcome->detail, "cannot connect%s", last);
+        snprintf(ret_outcome->detail, sizeof ret_outcome->detail, "cannot connect%s%s", last,
+                 was_closed_after_handshake(client, last) ? " " RPC_AFTER_HANDSHAKE : "");
 }
 
 /* Connect: the state that this ends in, or that it has at the deadline.

@@ -46,6 +46,7 @@ struct rpc_client {
     struct rpc_credentials *credentials;
     uint64_t generation;     /* the credentials' generation when the channel was created */
     uint64_t lookup_version; /* likewise, of the address */
+    uint64_t handshakes;     /* likewise, rpc__tls_client_handshakes() */
     grpc_channel *channel;
     enum rpc_client_use use;
     rpc_client_should_leave *should_leave; /* NULL: never */

@@ -25,7 +25,6 @@ struct transfer {
     struct rpc__call_end end;
     grpc_byte_buffer *message; /* the newest received; NULL: the stream has ended */
     bool is_resumable;         /* a watch, which its caller continues on a new connection */
-    bool needs_leader;
     bool is_cancelled;
     bool is_sending;
     bool is_receiving; /* a message is asked for */
@@ -50,7 +49,7 @@ static void send_request(struct transfer *t, grpc_slice body) {
 static void start_call(struct transfer *t, grpc_slice body) {
     grpc_metadata metadata[2];
     size_t count = rpc__client_metadata(t->client, metadata);
-    if (t->needs_leader)
+    if (t->is_resumable) /* otherwise it would stall at a partitioned member */
         metadata[count++] = (grpc_metadata){.key = grpc_slice_from_static_string("hasleader"),
                                             .value = grpc_slice_from_static_string("true")};
     grpc_op ops[3] = {{.op = GRPC_OP_SEND_INITIAL_METADATA}};
@@ -290,7 +289,6 @@ static int64_t watch_etcd(struct rpc_client *client, const struct rpc_watch_requ
                                .context = context,
                                .outcome = &cancelled};
     watch.transfer.is_resumable = !is_of_history;
-    watch.transfer.needs_leader = request->needs_leader;
     const grpc_slice second = watch.transfer.second = encode_second(request, is_of_history);
     call(client, "/etcdserverpb.Watch/Watch", rpc__etcd_encode_watch(request, is_of_history),
          &watch.transfer, timeout_ms, UINT64_MAX, ret_outcome);

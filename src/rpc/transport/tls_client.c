@@ -7,6 +7,7 @@
 
 #include <grpc/support/string_util.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,12 +21,19 @@ struct verifier {
     struct rpc__tls_rules rules; /* owns its strings */
 };
 
+static _Atomic uint64_t handshakes;
+
+uint64_t rpc__tls_client_handshakes(void) {
+    return atomic_load(&handshakes);
+}
+
 static int verify(void *argument, grpc_tls_custom_verification_check_request *request,
                   grpc_tls_on_custom_verification_check_done_cb callback, void *callback_argument,
                   grpc_status_code *ret_code, char **ret_detail) {
     const struct verifier *verifier = argument;
     char reason[RPC__REASON_BYTES_MAX], detail[sizeof RPC__SERVER_REFUSED + sizeof reason];
     (void)callback, (void)callback_argument;
+    atomic_fetch_add(&handshakes, 1);
     *ret_code = GRPC_STATUS_OK;
     if (rpc__tls_verify_pem(verifier->context, request->peer_info.peer_cert_full_chain,
                             &verifier->rules, reason) != X509_V_OK) {

@@ -16,4 +16,7 @@
 void rpc__tls_client_configure(grpc_tls_credentials_options *options, SSL_CTX *context,
                                const struct rpc__tls_rules *rules);
 
+/* How many certificates of servers this process has received. */
+uint64_t rpc__tls_client_handshakes(void);
+
 #endif

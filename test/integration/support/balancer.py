@@ -1,4 +1,4 @@
-"""A TCP load balancer in front of one server."""
+"""A TCP load balancer in front of servers."""
 
 import contextlib
 import socket
@@ -7,20 +7,22 @@ import time
 
 
 class Balancer:
-    """A TCP proxy that passes up to 16 KiB after each pause."""
+    """A TCP proxy that passes up to 16 KiB after each pause. Its `targets` take turns."""
 
     def __init__(self, story, target, pause_s=0):
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
         self.pause_s, self.sockets, self.dead = pause_s, [], []
-        self.hanging_count = 0
+        self.targets, self.hanging_count = [target], 0
         story.at_end(lambda: [each.close() for each in (self.listener, *self.sockets)])
-        threading.Thread(target=self.accept, args=[int(target.split(":")[1])], daemon=True).start()
+        threading.Thread(target=self.accept, daemon=True).start()
 
-    def accept(self, port):
+    def accept(self):
         with contextlib.suppress(OSError):
             while True:
-                pair = self.listener.accept()[0], socket.create_connection(("127.0.0.1", port))
+                client = self.listener.accept()[0]
+                target = self.targets[len(self.sockets) // 2 % len(self.targets)]
+                pair = client, socket.create_connection(("127.0.0.1", int(target.split(":")[1])))
                 self.sockets += pair
                 if self.hanging_count > 0:
                     self.hanging_count -= 1
@@ -33,6 +35,9 @@ class Balancer:
             while (data := source.recv(16384)) and source not in self.dead:
                 sink.sendall(data)
                 time.sleep(self.pause_s * len(data) / 16384)
+        if source not in self.dead:
+            with contextlib.suppress(OSError):
+                sink.shutdown(socket.SHUT_WR)
 
     def unplug(self, hanging_count=0):
         """Its connections stay open and silent, and so do the next `hanging_count`. Later ones work, as if they

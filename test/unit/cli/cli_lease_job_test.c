@@ -340,7 +340,10 @@ static void a_service_outlives_its_lease_and_registers_again(void **state) {
     revoke_lease(1);
     await_keys("k=v");
     *shared_now_ms += 200000;
-    await_renewal();
+    for (size_t count = served.counts[KV_LEASE_RENEW] + 3; served.counts[KV_LEASE_RENEW] < count;) {
+        *shared_now_ms += 1000; /* denied renewals back off */
+        served_poll("three renewals");
+    }
     expect_still_running();
     assert_string_equal(served_keys(), "");
 }

@@ -171,6 +171,41 @@ static void a_users_id_and_one_that_was_sent_before_stay_on(void **state) {
     assert_int_equal(cli_retry_exit(&sent), CLI_EXIT_UNKNOWN);
 }
 
+static void the_text_tells_errors_with_one_code_apart(void **state) {
+    (void)state;
+    static const struct {
+        struct rpc_outcome outcome;
+        enum cli_remedy remedy;
+    } cases[] = {
+        {{RPC_INVALID_ARGUMENT,
+          .detail = "code = Unauthenticated desc = etcdserver: invalid auth token"},
+         CLI_LOG_IN},
+        {{RPC_INVALID_ARGUMENT, .detail = "code = Unavailable desc = etcdserver: no leader"},
+         CLI_ANOTHER_SERVER},
+        {{RPC_INVALID_ARGUMENT, .detail = "etcdserver: authentication failed"}, CLI_BACK_OFF},
+        {{RPC_UNAVAILABLE, .detail = "cannot connect: Socket closed after the TLS handshake"},
+         CLI_BACK_OFF},
+        {{RPC_UNAVAILABLE, .detail = "cannot connect: the certificate there has expired"},
+         CLI_BACK_OFF},
+        {{RPC_UNAVAILABLE, .detail = "cannot connect: Socket closed"}, CLI_ANOTHER_SERVER},
+        {{RPC_FAILED_PRECONDITION, .detail = "etcdserver: lease already exists"}, CLI_FINAL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+        assert_int_equal(cli_remedy_of(&cases[i].outcome), cases[i].remedy);
+}
+
+static void any_write_goes_on_after_a_learner_has_refused_it(void **state) {
+    (void)state;
+    const struct rpc_outcome refusal = {RPC_FAILED_PRECONDITION,
+                                        .detail = "etcdserver: rpc not supported for learner"};
+    struct cli_retry retry = {.is_write = true};
+    assert_int_equal(cli_retry_next(&retry, &refusal, HERE), CLI_NEXT_SERVER);
+    assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNAVAILABLE);
+    retry.is_open = true;
+    assert_int_equal(cli_retry_next(&retry, &refusal, HERE), CLI_NEXT_STOP);
+    assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNKNOWN);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reads_are_repeated_whenever_it_may_help),
@@ -186,6 +221,8 @@ int main(void) {
         cmocka_unit_test(our_id_is_dropped_after_attempts_that_certainly_did_nothing),
         cmocka_unit_test(what_names_nobody_is_told_apart),
         cmocka_unit_test(a_users_id_and_one_that_was_sent_before_stay_on),
+        cmocka_unit_test(the_text_tells_errors_with_one_code_apart),
+        cmocka_unit_test(any_write_goes_on_after_a_learner_has_refused_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
