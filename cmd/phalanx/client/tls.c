@@ -3,6 +3,7 @@
 #include "base/secret.h"
 #include "os/key_file.h"
 #include "os/worker.h"
+#include "phalanx/expiry.h"
 #include "phalanx/output/output.h"
 #include "pki/pki.h"
 
@@ -108,12 +109,16 @@ static bool open_by_flags(const struct cli_flags *flags, bool has_https,
     if (has_cert != has_key)
         return has_cert ? refuse_half_tls("key", "KEY") : refuse_half_tls("cert", "CERT");
     has_certificate |= has_cert;
-    return open_credentials(&(struct rpc_tls){.certificate_path = flags->tls_cert,
-                                              .key_path = flags->tls_key,
-                                              .ca_path = flags->tls_ca,
-                                              .server_name = flags->tls_name,
-                                              .accepts_as_etcd = true},
-                            ret_credentials);
+    const struct rpc_tls tls = {.certificate_path = flags->tls_cert,
+                                .key_path = flags->tls_key,
+                                .ca_path = flags->tls_ca,
+                                .server_name = flags->tls_name,
+                                .accepts_as_etcd = true};
+    if (!open_credentials(&tls, ret_credentials))
+        return false;
+    if (has_cert)
+        cli_expiry_follow(*ret_credentials, flags->tls_cert);
+    return true;
 }
 
 /* A missing or invalid file may be half written, so the last valid keys stay in use. */
@@ -158,6 +163,7 @@ void cli_tls_close(struct rpc_credentials *credentials) {
         worker_stop(&root.worker);
         root.credentials = NULL;
     }
+    cli_expiry_forget(credentials);
     rpc_credentials_free(credentials);
 }
 
