@@ -112,7 +112,7 @@ class Unattended(dict):
         waiter.wait_for("running")
 
     def _check_observer(self, observer):
-        observer.wait_for("after")
+        observer.wait_for("\nafter\n")
 
     def _check_register(self, _):
         wait_until(lambda: self.root.has("web"), 60, "the registration")
@@ -125,7 +125,8 @@ class Unattended(dict):
         expect("is not the one" not in mirror.output())
 
     def _check_watch(self, watch):
-        expect(watch.wait_for("after").output().count("\tput\t") == 2)
+        output = watch.wait_for("\tafter\n").output()
+        expect(output.count("\tbefore\n") == output.count("\tafter\n") == 1)
 
     def _check_keep_alive(self, keep_alive):
         count = keep_alive.output().count("renewed")
