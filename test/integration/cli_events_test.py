@@ -156,12 +156,13 @@ def calls_of(server, method):
     return sum(map(int, found))
 
 
-def expect_backoff(count_attempts, caller_count):
-    """From 12 s after a refusal on, two attempts of a caller are more than 12 s apart."""
+def expect_backoff(count_attempts, caller_count, idle_count):
+    """From 12 s after a refusal on, two attempts of a caller are more than 12 s apart. Idle callers, such as the
+    renewals of a long TTL, meet the refusal later, and make up to four attempts in their first 12 s."""
     time.sleep(15)
     before = count_attempts()
     time.sleep(12)
-    expect(count_attempts() - before <= caller_count, count_attempts() - before)
+    expect(count_attempts() - before <= caller_count + 3 * idle_count, count_attempts() - before)
 
 
 def expect_logged_once(commands, words):
@@ -183,7 +184,7 @@ def a_changed_password_until_their_context_has_it(story):
     commands = Unattended(story, root_of(story, server), server.address, lock_ttl="10m")
     commands.root("user", "passwd", "app", stdin=b"changed\n")
     commands.expect_exits(*ENDED_BY_A_REFUSAL)
-    expect_backoff(lambda: calls_of(server, "Authenticate"), caller_count=6)
+    expect_backoff(lambda: calls_of(server, "Authenticate"), caller_count=6, idle_count=1)
     expect_logged_once(commands, "authentication failed")
     commands.save_password("changed")
     expect_prompt_recovery(commands)
@@ -226,7 +227,7 @@ def an_expired_certificate_until_it_is_renewed(story):
     expires_at = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + 12))  # an expired file would not be loaded
     install(issuer.issue("app", dates=(PAST[0], expires_at)))
     commands["mirror"].wait_for("after the TLS handshake")
-    expect_backoff(lambda: len(balancer.sockets) // 2, caller_count=12)
+    expect_backoff(lambda: len(balancer.sockets) // 2, caller_count=12, idle_count=3)
     expect_logged_once(commands, "after the TLS handshake")
     install(valid)
     expect_prompt_recovery(commands)
