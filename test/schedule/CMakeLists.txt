@@ -6,7 +6,7 @@
 #   mixed      all others: real processes, which use about a quarter of a core
 
 set(computing "^(sim|bootstrap|gossip|members|planted|model|style|check)/")
-set(waiting backup_upkeep cli_fleet cli_return cluster_disk copies cpu_shortage lineage
+set(waiting backup_upkeep cli_events cli_fleet cli_return cluster_disk copies cpu_shortage lineage
   lost_cluster member_lifecycle membership mesh_view ok_to_stop partition readiness rebuild
   restore_cluster space_alerts stream_permissions tokens)
 
