@@ -62,8 +62,9 @@
  *   that of the data directory; `disk_full_in_ms` is when it will be full at the rate of the last
  *   minutes, and null while it does not fill up. `certificates_end_ms`: when the first certificate
  *   that the node needs expires, since 1970; null without TLS. All null of nodes before 2.1.
- * - `store.compact_revision`: revisions before it can no longer be read; 0: all can. `versions` are
- *   those kept of all keys, deletions included.
+ * - `store.compact_revision`: revisions before it can no longer be read; 0: all can. `history_s` is
+ *   the age of the oldest readable one; 0: unknown. `versions` are those kept of all keys,
+ *   deletions included.
  * - `watches` are those of this node's own clients; `behind` have not been sent everything yet.
  * - `log` is one scale: first kept entry, what the state on disk holds (`snapshot`), applied,
  *   committed, last.

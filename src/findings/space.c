@@ -89,11 +89,15 @@ void findings__snapshot_no_space(struct findings_look *look) {
 
 void findings__history_short(struct findings_look *look) {
     const struct node_status *status = look->view->status;
+    char reach[TEXT_DURATION_BYTES];
+    bool is_known = status->history_ms > 0;
     if (status->early_compactions_total > findings__before(look, 60)->early_compactions)
         findings__find(look, findings__self(look), 0,
-                       "%s compacted history early for lack of space: only the backup can undo "
+                       "%s compacted history early for lack of space%s%s: only the backup can undo "
                        "deletes up to revision %" PRId64,
-                       status->name, status->compact_revision);
+                       status->name, is_known ? ", so it {reaches|reached} back " : "",
+                       is_known ? text_print_duration(reach, status->history_ms) : "",
+                       status->compact_revision);
 }
 
 void findings__disk_fills(struct findings_look *look) {

@@ -68,6 +68,7 @@ struct node_status {
     uint64_t setting_index; /* the last change of the cluster's settings; 0: not in this run */
     int64_t revision;
     int64_t compact_revision; /* older revisions can no longer be read; 0: all can */
+    uint64_t history_ms;      /* the age of the oldest readable revision; 0: unknown */
     uint64_t version_count;   /* of keys, old ones and tombstones included */
     uint64_t lease_count;
     uint64_t key_count;

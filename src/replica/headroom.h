@@ -4,7 +4,7 @@
  * capacity    100 MiB   The quota, or the end of the disk if that comes first. A write that does
  *                       not fit below it waits or fails.
  * soft limit  95 MiB    95 % of the capacity, or the limit of repair_space.h if that is lower: with
- *                       200 MiB of disk beyond the reserve, it would be 80 MiB. Above it, the
+ *                       200 MiB of disk beyond the reserve, it would be 70 MiB. Above it, the
  *                       leader compacts the oldest history. No write waits or fails for it.
  * slack       0.5 MiB   Stays free below the capacity, so that some writes can always be in flight.
  * backlog     4.75 MiB  The writes that are accepted but not flushed, at most. A record can take

@@ -1,4 +1,5 @@
 /* The status that the replica publishes, and the functions that read its Raft state. */
+#include "base/excess.h"
 #include "replica/headroom.h"
 #include "replica/internal.h"
 #include "replica/repair_space.h"
@@ -71,8 +72,30 @@ void replica_fill_progress(const struct replica *r, struct node_status *status) 
     status->has_corrupt_alarm = (meta->alarms & KV_ALARM_BIT(KV_ALARM_CORRUPT)) != 0;
 }
 
+static uint64_t date_of(struct replica *r, int64_t revision) {
+    struct kv_origin origin;
+    return kv_machine_origin(r->machine, revision, &origin) == STATUS_OK ? origin.at_ms : 0;
+}
+
+/* The revision of an empty or a bumped store has no origin, so the next one stands in for it. */
+static uint64_t history_ms(struct replica *r) {
+    const struct kv_meta *meta = kv_machine_meta(r->machine);
+    struct replica_oldest_revision *oldest = &r->oldest;
+    int64_t revision = meta->compact_revision > 0 ? meta->compact_revision : 1;
+    if (oldest->revision != revision) {
+        oldest->at_ms = date_of(r, revision);
+        if (oldest->at_ms == 0 && meta->revision <= revision)
+            return 0;
+        if (oldest->at_ms == 0)
+            oldest->at_ms = date_of(r, revision + 1);
+        oldest->revision = revision;
+    }
+    return oldest->at_ms > 0 ? 1 + excess(r->wall_at_ms, oldest->at_ms + 1) : 0;
+}
+
 static void fill_state(struct replica *r, struct node_status *status) {
     replica_fill_progress(r, status);
+    status->history_ms = history_ms(r);
     status->flushed_index = r->flushed_index;
     status->sessions_retired_total = kv_machine_sessions_retired(r->machine);
     status->damaged_records = kv_machine_damaged(r->machine);

@@ -2,6 +2,7 @@
 """The default history leaves space for a second copy of the state. test/large/volumes_test.py has the default sizes."""
 
 import shutil
+import time
 
 from support import bulk, expect, main, test
 from support.cluster import reserve_port
@@ -58,6 +59,32 @@ def the_smallest_volume_limits_the_history(story):
     expect(compact_revision(volumes) == 0)
     volumes.overwrite(100)
     expect(compact_revision(volumes) > 0 and volumes.used_percent(small) < 80, volumes.used_percent(small))
+    volumes.wait_for_doctor("compacted history early for lack of space, so it reaches back")
+    wait_until(lambda: volumes.doctor().count("history reaches back") == 3, 60, "each member's reach in doctor")
+    expect("reaches back" in story.cli("status", "-addr", small.address).out)
+
+
+def expect_history_for(volumes, seconds):
+    """Nodes measure their disks every five seconds, and report every second."""
+    for _ in range(seconds):
+        volumes.cluster.leader().client().put("small", b"write")
+        time.sleep(1)
+    expect(compact_revision(volumes) == 0, "history was compacted")
+
+
+@test
+def another_program_that_briefly_fills_a_disk_costs_no_history(story):
+    """With the default reserves, and a state that is mostly history."""
+    volumes = Volumes(story, [1024] * 3, STATE_FLUSH_MS=500)
+    volumes.fill(4 * KEYS_PER_MIB, VALUE_BYTES)
+    volumes.overwrite(90)
+    volumes.cluster.wait_level()
+    follower = volumes.follower()
+    volumes.disks[follower].fill(leave_bytes=20 * bulk.MIB)
+    expect(follower.terminate() == 0)
+    follower.launch()
+    volumes.disks[volumes.cluster.leader()].fill(leave_bytes=60 * bulk.MIB)
+    expect_history_for(volumes, 10)
 
 
 @test
@@ -189,7 +216,7 @@ def history_gives_way_when_another_program_takes_the_space_below_a_quota(story):
     Shell(server.address).ok("defrag")
     expect(compact_revision(volumes) == 0)
     volumes.disks[server].fill(leave_bytes=40 * bulk.MIB)
-    wait_until(lambda: compact_revision(volumes) > 0, 60, "a compaction without any write")
+    wait_until(lambda: compact_revision(volumes) > 0, PATIENCE_S, "a compaction once the shortage has lasted")
     volumes.overwrite(64)
 
 

@@ -60,6 +60,7 @@ static void print_json(const char *address, const struct answer *answer) {
     json_u64(&json, "flushed_index", s->flushed_index);
     json_i64(&json, "revision", s->revision);
     json_i64(&json, "compact_revision", s->compact_revision);
+    json_u64(&json, "history_ms", s->history_ms);
     json_u64(&json, "version_count", s->version_count);
     json_u64(&json, "lease_count", s->lease_count);
     json_u64(&json, "watch_streams", s->watches.streams);
@@ -126,8 +127,12 @@ static void print_outside(const char *address, const struct answer *answer) {
 
 static void print_history(const struct node_status *s) {
     const struct node_watches *watches = &s->watches;
-    printf("  history   %" PRIu64 " versions from revision %" PRId64 " on, %" PRIu64 " leases\n",
+    char reach[TEXT_DURATION_BYTES];
+    printf("  history   %" PRIu64 " versions from revision %" PRId64 " on, %" PRIu64 " leases",
            s->version_count, s->compact_revision > 0 ? s->compact_revision : 1, s->lease_count);
+    if (s->history_ms > 0)
+        printf("; reaches back %s", text_print_duration(reach, s->history_ms));
+    putchar('\n');
     printf("  watchers  %" PRIu64 " on %" PRIu64 " streams, %" PRIu64 " behind, %" PRIu64
            " events sent\n",
            watches->watchers, watches->streams, watches->behind, watches->events_total);

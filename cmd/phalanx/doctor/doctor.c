@@ -30,6 +30,7 @@ static void put_member(struct json *json, const struct doctor_member *m) {
         json_text(json, "version", m->version);
         json_text(json, "cluster_keys", m->report->keys.fingerprints);
         json_text(json, "role", node_role_name(m->status.role));
+        json_u64(json, "history_ms", m->status.history_ms);
         if (m->has_clock)
             json_i64(json, "clock_ahead_ms", m->clock_ahead_ms);
         json_known(json, "certificates_end_s", self->resources.certificates_end_s);
@@ -89,6 +90,8 @@ static void print_member(const struct doctor_member *m, int width) {
         printf(", certificate expires in %s", text_print_duration(span, end_s * 1000 - now_ms));
     else if (end_s != NODE_UNKNOWN)
         printf(", certificate has expired");
+    if (m->status.history_ms > 0)
+        printf(", history reaches back %s", text_print_duration(span, m->status.history_ms));
     if (verified_at_ms > 0)
         printf(", backup verified %s ago",
                text_print_duration(span, now_ms - least(verified_at_ms, now_ms)));

@@ -2,10 +2,12 @@
 // that sent the page.
 
 import { byId, setAttributes, setText } from './dom.js';
-import { bytes, count, percent, plural, revisionText } from './format.js';
+import { bytes, count, duration, percent, plural, revisionText } from './format.js';
 
 // Changes that are not flushed yet are about to count against the quota.
 const usedBytes = (store) => store.state_used_bytes + store.unflushed_bytes;
+
+const reachText = (store) => (store.history_s ? `; history reaches back ${duration(1000 * store.history_s)}` : '');
 
 const TEXTS = {
   size: ({ store }) => bytes(usedBytes(store)),
@@ -13,7 +15,7 @@ const TEXTS = {
   revision: ({ store }) => revisionText(store.revision),
   'revision-note': ({ store }) => (store.compact_revision ? `compacted up to ${revisionText(store.compact_revision - 1)}` : 'not compacted yet'),
   versions: ({ store }) => count(store.versions),
-  'versions-note': ({ store }) => `of ${plural(store.keys, 'key')}, deletions included`,
+  'versions-note': ({ store }) => `of ${plural(store.keys, 'key')}, deletions included${reachText(store)}`,
   leases: ({ store }) => count(store.leases),
   watchers: ({ watches }) => count(watches.watchers),
   'watchers-note': ({ watches }) => watches.behind > 0

@@ -23,6 +23,7 @@ static void map_status(struct rpc__map *m, phalanx_v1_StatusResponse *message,
     RPC__MAP(StatusResponse, flushed_index, status->flushed_index);
     RPC__MAP(StatusResponse, revision, status->revision);
     RPC__MAP(StatusResponse, compact_revision, status->compact_revision);
+    RPC__MAP(StatusResponse, history_ms, status->history_ms);
     RPC__MAP(StatusResponse, version_count, status->version_count);
     RPC__MAP(StatusResponse, lease_count, status->lease_count);
     RPC__MAP(StatusResponse, watch_streams, status->watches.streams);

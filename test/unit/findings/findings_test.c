@@ -439,6 +439,11 @@ static void says_for_an_hour_that_history_was_compacted_early(void **state) {
     finds("PhalanxHistoryShortened", "node-0",
           "node-0 compacted history early for lack of space: only the backup can undo deletes up "
           "to revision 70");
+    status.history_ms = 150000;
+    pass(2);
+    finds("PhalanxHistoryShortened", "node-0",
+          "node-0 compacted history early for lack of space, so it reaches back 3 min: only the "
+          "backup can undo deletes up to revision 70");
     pass(700);
     assert_null(finding_of("PhalanxHistoryShortened"));
 }

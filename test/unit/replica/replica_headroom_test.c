@@ -1,5 +1,6 @@
 /* When a node that is short of space defragments, and what its clients see meanwhile. */
 #include "replica/internal.h"
+#include "replica/repair_space.h"
 #include "support/world_peers.h"
 
 #include <setjmp.h>
@@ -129,6 +130,22 @@ static void a_failed_copy_is_reported_and_retried_later(void **state) {
     world_free(w);
 }
 
+static void a_long_copy_that_lacked_space_is_retried_soon(void **state) {
+    (void)state;
+    static const struct {
+        enum status status;
+        unsigned copy_count;
+    } cases[] = {{STATUS_DISK_FULL, 2}, {STATUS_IO, 1}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct world *w = given_a_leader(room_of(91, 13));
+        elapse(w, 60000);
+        replica_defragment_done(w->replica, cases[i].status);
+        elapse(w, 6000);
+        assert_int_equal(copy_count, cases[i].copy_count);
+        world_free(w);
+    }
+}
+
 static void an_overtaken_measurement_starts_no_second_copy(void **state) {
     (void)state;
     struct world *w = given_a_leader(room_of(101, 13));
@@ -175,7 +192,7 @@ static void a_short_disk_cuts_the_log_and_an_overdraft_does_not(void **state) {
 
 /* ---- Space for a second copy ----------------------------------------------------------------- */
 
-/* As on a volume of 1 GB, with a soft limit of 280 MiB. */
+/* As on a volume of 1 GB, with a soft limit of 245 MiB. */
 static struct kv_room volume_of(uint64_t used_mb, uint64_t fragmented_mb, uint64_t free_page_mb) {
     struct kv_room room = room_of(used_mb, fragmented_mb);
     room.quota_bytes = STORE_FILE_BYTES_MAX;
@@ -198,7 +215,7 @@ static void a_volume_is_defragmented_only_for_the_second_copy(void **state) {
         uint64_t used_mb, fragmented_mb, free_page_mb;
         unsigned copy_count;
     } cases[] = {
-        {280, 50, 0, 1},  {250, 50, 0, 0},  {280, 30, 0, 0},  {350, 30, 0, 1},
+        {280, 50, 0, 1},  {220, 50, 0, 0},  {280, 30, 0, 0},  {350, 30, 0, 1},
         {280, 0, 300, 1}, {280, 0, 100, 0}, {100, 0, 300, 0},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -221,6 +238,26 @@ static void a_copy_that_does_not_fit_is_reported_and_delays_no_put(void **state)
     world_free(w);
 }
 
+/* Without a copy, the same shortage refuses the put at once. */
+static void a_put_waits_for_the_space_that_a_running_copy_takes(void **state) {
+    (void)state;
+    for (uint64_t fragmented_mb = 0; fragmented_mb <= 50; fragmented_mb += 50) {
+        struct world *w = given_a_leader(volume_of(280, fragmented_mb, 0));
+        report_disks(w, false);
+        w->is_on_reserve = true;
+        report_disks(w, false);
+        const struct world_client *client = put(w, 5000);
+        if (fragmented_mb > 0) {
+            assert_false(client->is_answered);
+            w->is_on_reserve = false;
+            replica_defragment_done(w->replica, STATUS_DISK_FULL);
+            elapse(w, 1000);
+        }
+        assert_response(client, fragmented_mb > 0 ? STATUS_OK : STATUS_DISK_FULL);
+        world_free(w);
+    }
+}
+
 static void a_running_copy_does_not_count_as_a_smaller_disk(void **state) {
     (void)state;
     struct world *w = given_a_leader(volume_of(250, 0, 0));
@@ -238,11 +275,103 @@ static void only_a_lasting_loss_of_disk_space_reaches_the_leader(void **state) {
     struct world *w = given_a_leader(volume_of(10, 0, 0));
     report_disks(w, false);
     w->state_room.disk_bytes = 100 * MIB;
-    report_disks(w, false);
+    for (int i = 0; i < 36; i++)
+        report_disks(w, false);
     assert_true(w->status.state_disk_bytes > 700 * MIB);
-    for (int i = 0; i < 40; i++)
+    for (int i = 0; i < 4; i++)
         report_disks(w, false);
     assert_int_equal(w->status.state_disk_bytes, 100 * MIB);
+    world_free(w);
+}
+
+static void a_start_on_a_short_disk_asks_for_no_compaction_at_first(void **state) {
+    (void)state;
+    static const uint64_t sizes_mb[] = {1, 45, 280, 20000};
+    for (size_t i = 0; i < sizeof sizes_mb / sizeof sizes_mb[0]; i++) {
+        struct kv_room room = volume_of(sizes_mb[i], 0, 0);
+        room.disk_bytes = room.used_bytes + room.reserve_bytes;
+        struct world *w = given_a_leader(room);
+        for (int round = 0; round < 36; round++) {
+            report_disks(w, false);
+            assert_true(replica__repair_limit_bytes(w->replica, w->status.state_disk_bytes) >
+                        room.used_bytes + 30 * MIB);
+        }
+        for (int round = 0; round < 4; round++)
+            report_disks(w, false);
+        assert_int_equal(w->status.state_disk_bytes, room.disk_bytes);
+        world_free(w);
+    }
+}
+
+/* Has 6 MB of history that is ten minutes old. */
+static struct world *given_old_history(struct kv_room room) {
+    static char value[100001];
+    memset(value, 'v', sizeof value - 1);
+    struct world *w = given_a_leader(room);
+    w->replica->config.history_ms = 3600000;
+    for (int i = 0; i < 60; i++) {
+        (void)world_put(w, "k", value);
+        world_settle(w);
+    }
+    elapse(w, 600000);
+    report_disks(w, false);
+    assert_int_equal(w->status.compact_revision, 0);
+    return w;
+}
+
+/* The larger states are within 5 % of the end of the disk, too. */
+static void the_leaders_disk_costs_history_only_if_the_shortage_lasts(void **state) {
+    (void)state;
+    static const uint64_t sizes_mb[] = {45, 150, 240};
+    for (size_t i = 0; i < sizeof sizes_mb / sizeof sizes_mb[0]; i++) {
+        struct world *w = given_old_history(volume_of(sizes_mb[i], 0, 0));
+        w->state_room.disk_bytes = (sizes_mb[i] + 80 + 60) * MIB;
+        w->state_room.bytes = w->state_room.large_bytes = 15 * MIB;
+        for (int round = 0; round < 4; round++)
+            report_disks(w, false);
+        assert_response(put(w, 5000), STATUS_OK);
+        assert_int_equal(w->status.compact_revision, 0);
+        for (int round = 0; round < 4; round++)
+            report_disks(w, false);
+        assert_true(w->status.compact_revision > 0);
+        assert_true(w->status.early_compactions_total > 0);
+        world_free(w);
+    }
+}
+
+static void history_stays_if_no_copy_could_fit_without_it(void **state) {
+    (void)state;
+    static char value[100001];
+    memset(value, 'v', sizeof value - 1);
+    struct world *w = given_old_history(volume_of(31, 0, 0));
+    for (char key[] = "aa"; key[0] < 'u'; key[0]++)
+        for (key[1] = '0'; key[1] <= '9'; key[1]++) {
+            (void)world_put(w, key, value);
+            world_settle(w);
+        }
+    w->state_room.disk_bytes = 36 * MIB;
+    w->state_room.reserve_bytes = 0;
+    for (int round = 0; round < 10; round++)
+        report_disks(w, false);
+    assert_int_equal(w->status.compact_revision, 0);
+    world_free(w);
+}
+
+static void the_status_says_how_far_back_the_history_reaches(void **state) {
+    (void)state;
+    struct world *w = given_a_leader(volume_of(1, 0, 0));
+    replica_set_format(w->replica, KV_FORMAT_2_3, true);
+    assert_int_equal(w->status.history_ms, 0);
+    for (uint64_t minute = 1; minute <= 4; minute++) {
+        replica_set_wall_time(w->replica, minute * 60000);
+        put(w, 5000);
+        elapse(w, 100);
+    }
+    assert_int_equal(w->status.history_ms, 180000);
+    const struct kv_request compact = {.operation = KV_COMPACT, .revision = w->status.revision - 1};
+    (void)world_ask(w, &compact, 5000);
+    elapse(w, 100);
+    assert_int_equal(w->status.history_ms, 60000);
     world_free(w);
 }
 
@@ -311,16 +440,16 @@ static int64_t kept_after(unsigned seconds, struct shortage shortage) {
 /* A share of the disk always stays: 1 MiB of 32. */
 static void recent_history_shrinks_only_if_a_copy_needs_the_space_and_can_fit(void **state) {
     (void)state;
-    assert_in_range(KEPT_AFTER(30, .disk_mb = 32, .live_mb = 15), 10, 16);
-    assert_int_equal(KEPT_AFTER(30, .disk_mb = 32, .live_mb = 17), OVERWRITES);
-    assert_int_equal(KEPT_AFTER(30, .disk_mb = 32, .is_history_fixed = true), OVERWRITES);
-    assert_int_equal(KEPT_AFTER(30, .disk_mb = 80, .quota_mb = 32), OVERWRITES);
+    assert_in_range(KEPT_AFTER(60, .disk_mb = 32, .live_mb = 15), 10, 16);
+    assert_int_equal(KEPT_AFTER(60, .disk_mb = 32, .live_mb = 17), OVERWRITES);
+    assert_int_equal(KEPT_AFTER(60, .disk_mb = 32, .is_history_fixed = true), OVERWRITES);
+    assert_int_equal(KEPT_AFTER(60, .disk_mb = 96, .quota_mb = 32), OVERWRITES);
 }
 
 static void a_peers_disk_costs_history_only_if_that_helps_the_peer(void **state) {
     (void)state;
-    assert_in_range(KEPT_AFTER(600, .disk_mb = 80, .peer_disk_mb = 8, .live_mb = 3), 0, 10);
-    assert_int_equal(KEPT_AFTER(600, .disk_mb = 80, .peer_disk_mb = 8, .live_mb = 5), OVERWRITES);
+    assert_in_range(KEPT_AFTER(600, .disk_mb = 96, .peer_disk_mb = 8, .live_mb = 3), 0, 10);
+    assert_int_equal(KEPT_AFTER(600, .disk_mb = 96, .peer_disk_mb = 8, .live_mb = 5), OVERWRITES);
 }
 
 int main(void) {
@@ -331,6 +460,7 @@ int main(void) {
         cmocka_unit_test(a_put_never_overdraws_the_disks_of_a_quorum),
         cmocka_unit_test(a_wait_below_the_quota_does_not_end_as_no_leader),
         cmocka_unit_test(a_failed_copy_is_reported_and_retried_later),
+        cmocka_unit_test(a_long_copy_that_lacked_space_is_retried_soon),
         cmocka_unit_test(an_overtaken_measurement_starts_no_second_copy),
         cmocka_unit_test(a_put_overdraws_the_quota_only_if_the_disk_has_space),
         cmocka_unit_test(a_short_disk_cuts_the_log_and_an_overdraft_does_not),
@@ -338,6 +468,11 @@ int main(void) {
         cmocka_unit_test(a_copy_that_does_not_fit_is_reported_and_delays_no_put),
         cmocka_unit_test(a_running_copy_does_not_count_as_a_smaller_disk),
         cmocka_unit_test(only_a_lasting_loss_of_disk_space_reaches_the_leader),
+        cmocka_unit_test(a_put_waits_for_the_space_that_a_running_copy_takes),
+        cmocka_unit_test(a_start_on_a_short_disk_asks_for_no_compaction_at_first),
+        cmocka_unit_test(the_leaders_disk_costs_history_only_if_the_shortage_lasts),
+        cmocka_unit_test(history_stays_if_no_copy_could_fit_without_it),
+        cmocka_unit_test(the_status_says_how_far_back_the_history_reaches),
         cmocka_unit_test(old_history_stays_if_it_takes_little_space),
         cmocka_unit_test(recent_history_shrinks_only_if_a_copy_needs_the_space_and_can_fit),
         cmocka_unit_test(a_peers_disk_costs_history_only_if_that_helps_the_peer),
