@@ -251,9 +251,8 @@ large-entries: programs ## delete millions of keys on three nodes in 512 MB cgro
 	$(UNDER) /usr/bin/python3 test/large/large_entries_test.py
 	$(UNDER) /usr/bin/python3 test/large/leases_test.py
 
-volumes: programs ## overwrite 1 GB volumes three times with default settings, then repair in place; needs root; TESTS= selects
+volumes: programs ## overwrite Fly.io's volumes at the manual's share, with a backup, then repair in place; needs root; TESTS= selects
 	scripts/setup.sh test
-	cmake --build --preset release --target phalanx-load
 	/usr/bin/python3 test/large/volumes_test.py $(TESTS)
 
 noisy: release-programs ## run bursts and noisy neighbors in cgroups of 128 MB to 8 GB; needs root and Go

@@ -32,7 +32,7 @@ backup-faults        release  make backup-faults PERCENT=10 PHALANX_JOBS=4
 backup-s3            release  make backup-s3
 noisy                release  make noisy
 large-entries        release  make large-entries
-volumes              release  make volumes TESTS='a_quarter_of_1_gb_in_large_values little_live_data_on_512_mb'
+volumes              release  make volumes TESTS='large_values_on_1_gb little_live_data_on_512_mb'
 systemd              release  make systemd PHALANX_JOBS=4
 examples             release  make etcd-examples
 installers           release  make installers

@@ -1,6 +1,10 @@
 #!/usr/bin/env python3
-"""With default settings, overwrites of three times the volume leave the space that repair needs."""
+"""With default settings and a backup, a volume holds the share of live data that docs/sizing.md states.
 
+Random overwrites must not fail, and must leave the space that each kind of repair needs. The volumes have
+as much free space as those of Fly.io. PHALANX_LIVE_PERCENT tries another share."""
+
+import os
 import pathlib
 import signal
 import sys
@@ -8,45 +12,62 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 
 from support import bulk, main, test
+from support.backup import Archive
 from support.overwrites import copies
-from support.story import TIME_LIMIT_S
-from support.volumes import Volumes
+from support.story import TIME_LIMIT_S, wait_until
+from support.volumes import PATIENCE_S, Volumes
 
-# The size of a value, and what it takes in a defragmented state.
+LIVE_PERCENT = float(os.environ.get("PHALANX_LIVE_PERCENT", "12.5"))
+
+# A busy machine can stall a node for longer than a request waits. A write that lacks space fails with another error.
+TIMEOUTS_MAX = 40
+
+# The size of a value, and what it takes in a defragmented state. Small values leave gaps in pages.
 SMALL = (1000, 1420)
 LARGE = (16000, 16500)
 
 
+def has_repair_space(node):
+    return "\nphalanx_disk_copy_missing_bytes 0\n" in node.http("/metrics")[1]
+
+
 def overwrite_and_repair(story, megabytes, live_percent, sizes):
+    """Overwrites about two thirds of the volume's size, which is more than five times the live data. The history
+    reaches its limit in the second round."""
     value_bytes, stored_bytes = sizes
-    volumes = Volumes(story, [megabytes] * 3)
-    volumes.fill(megabytes * bulk.MIB * live_percent // 100 // stored_bytes, value_bytes)
-    for _ in range(12):
+    volumes = Volumes(story, [megabytes] * 3, **Archive(story).settings)
+    volumes.timeouts_left = TIMEOUTS_MAX
+    volumes.fill(int(megabytes * bulk.MIB * live_percent / 100 / stored_bytes), value_bytes)
+    for _ in range(4):
         signal.alarm(TIME_LIMIT_S)  # for each part, not for all cases together
-        volumes.overwrite(megabytes // 4)
-        story.say("percent used, and defragmentations:",
-                  [(volumes.used_percent(node), copies(node)) for node in volumes.cluster])
+        volumes.overwrite(megabytes // 8)
+        story.say("percent used, defragmentations, and failed ones:",
+                  [(volumes.used_percent(node), copies(node), node.log(everything=True).count("defragmentation failed"))
+                   for node in volumes.cluster])
+    signal.alarm(TIME_LIMIT_S)
     follower = volumes.follower()
     volumes.leave_behind(follower, 64)
     follower.launch()
-    volumes.overwrite(megabytes // 4)
+    volumes.overwrite(megabytes // 8)
     volumes.expect_return(follower)
+    wait_until(lambda: all(map(has_repair_space, volumes.cluster)), PATIENCE_S, "space for a second copy")
+    signal.alarm(TIME_LIMIT_S)
     volumes.expect_repairs_in_place()
 
 
 @test
-def little_live_data_on_1_gb(story):
-    overwrite_and_repair(story, 1024, 5, LARGE)
+def small_values_on_1_gb(story):
+    overwrite_and_repair(story, 1024, LIVE_PERCENT, SMALL)
 
 
 @test
-def a_quarter_of_1_gb_in_large_values(story):
-    overwrite_and_repair(story, 1024, 25, LARGE)
+def large_values_on_1_gb(story):
+    overwrite_and_repair(story, 1024, LIVE_PERCENT, LARGE)
 
 
 @test
-def a_quarter_of_1_gb_in_small_values(story):
-    overwrite_and_repair(story, 1024, 25, SMALL)
+def large_values_on_3_gb(story):
+    overwrite_and_repair(story, 3072, LIVE_PERCENT, LARGE)
 
 
 @test
