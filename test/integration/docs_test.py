@@ -12,7 +12,7 @@ from support.story import ROOT, SERVER
 
 GUIDES = [*PAGES, *(ROOT / name for name in ("CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md",
                                              "src/README.md", "src/backup/README.md", "test/README.md",
-                                             "test/tools.md", "third_party/README.md"))]
+                                             "test/guards.md", "test/tools.md", "third_party/README.md"))]
 
 
 def clients():
