@@ -2,9 +2,11 @@
 """A running command stays in its cluster when it fails over, and when it returns to its first address."""
 import time
 
-from support import expect, main, test
-from support.background import Background, servers_of
+from support import expect, main, membership, test
+from support.background import Background, connections_of, servers_of
 from support.cluster import STEADY
+from support.etcd_member import Member, bootstrap
+from support.keyed import launch, wait_until_ready
 from support.mirrors import wait_for_files
 from support.shell import Shell
 from support.story import wait_until
@@ -62,6 +64,27 @@ def commands_ignore_another_cluster_at_their_first_address(story):
     sh.ok("put", "c/a", "after")
     wait_for_files(story.directory / "out", {"a": "after"})
     watch.wait_for("after")
+
+
+@test
+def a_command_returns_to_a_learner_only_if_that_serves_it(story):
+    cluster = story.cluster(1, **STEADY).start()
+    voter, spare = cluster.leader(), launch(cluster.newcomer("spare", **STEADY))
+    membership.add(spare, lambda: voter)
+    wait_until_ready(spare)
+    spare.terminate()
+    returning = Background(story, f"{spare.address},{voter.address}", "register", "web", "a", "-ttl", "15s", *JOB)
+    (etcd_voter,), refusing = bootstrap(Member(story, "voter")), Member(story, "learner")
+    etcd_voter.member("Add", peerURLs=refusing.peer_urls(), isLearner=True)
+    refusing.join(etcd_voter).etcd_status()
+    staying = Background(story, f"{refusing.address},{etcd_voter.address}", "mirror", "c/", "out")
+    staying.wait_for("has revision")
+    returning.wait_for("running")
+    (to_voter,) = (each for each in connections_of(staying) if each[1].endswith(etcd_voter.address.split(":")[1]))
+    spare.launch()
+    time.sleep(RETURN_S)
+    wait_until(lambda: servers_of(returning) == 2 * [spare.address], 60, "the return to the spare")
+    expect(to_voter in connections_of(staying), "the mirror has left its voter:", staying.output())
 
 
 @test

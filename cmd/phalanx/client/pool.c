@@ -242,15 +242,15 @@ static bool check_cluster(struct cli_pool *pool, struct connection *c,
 
 /* ---- Returning to the first address ---------------------------------------------------------- */
 
-/* A learner may refuse etcd's API, although it is healthy. A return is not worth a login. */
-static bool is_voter_of_cluster(const struct cli_pool *pool, struct rpc_client *client) {
-    struct node_status status;
+/* Some learners refuse etcd's API although they are healthy, so this tries a request of that API
+ * which needs no permission. A return is not worth a login. */
+static bool serves_cluster(const struct cli_pool *pool, struct rpc_client *client) {
+    const struct kv_request any_lease = {.operation = KV_LEASE_READ, .lease = 1};
+    struct kv_response response;
     struct rpc_outcome outcome;
-    char version[VERSION_BYTES_MAX];
     rpc_client_set_token(client, pool->cluster.token);
-    rpc_client_status(client, stagger_ms(pool), &status, version, sizeof version, &outcome);
-    return outcome.code == RPC_OK && status.cluster_id == pool->cluster.id &&
-           status.role != NODE_LEARNER;
+    rpc_client_etcd(client, &any_lease, NULL, stagger_ms(pool), &response, &outcome);
+    return outcome.code == RPC_OK && response.cluster_id == pool->cluster.id;
 }
 
 /* Outside an outage, only a connection to the first address is open beside the current one. */
@@ -274,7 +274,7 @@ static bool return_to_first(struct cli_pool *pool) {
         if (advance(pool, first, 0, &ignored) && is_dialing(first))
             return false;
         if (first->state != CLOSED && rpc_client_is_serving(first->client, stagger_ms(pool)) &&
-            is_voter_of_cluster(pool, first->client)) {
+            serves_cluster(pool, first->client)) {
             first->state = CONNECTED;
             pool->current = first;
         } else {

@@ -121,6 +121,10 @@ static void make_request(struct rpc__map *m, const struct kv_request *request,
 
 /* ---- Answers --------------------------------------------------------------------------------- */
 
+static uint64_t cluster_id_of(const etcdserverpb_ResponseHeader *header) {
+    return header != NULL ? etcdserverpb_ResponseHeader_cluster_id(header) : 0;
+}
+
 static int64_t revision_of(const etcdserverpb_ResponseHeader *header) {
     return header != NULL ? etcdserverpb_ResponseHeader_revision(header) : 0;
 }
@@ -130,7 +134,7 @@ static struct kv_response to_response(const etcdserverpb_ResponseHeader *header,
     return (struct kv_response){
         .revision = revision_of(header),
         .term = header != NULL ? etcdserverpb_ResponseHeader_raft_term(header) : 0,
-        .cluster_id = header != NULL ? etcdserverpb_ResponseHeader_cluster_id(header) : 0,
+        .cluster_id = cluster_id_of(header),
         .result = *result,
     };
 }
@@ -283,6 +287,7 @@ static bool decode_read(struct bytes body, upb_Arena *arena, struct kv_response 
     for (size_t i = 0; i < count; i++)
         items[i] = (struct kv_item){.key = rpc__bytes_of(keys[i])};
     *ret_response = (struct kv_response){
+        .cluster_id = cluster_id_of(etcdserverpb_LeaseTimeToLiveResponse_header(lease)),
         .lease = etcdserverpb_LeaseTimeToLiveResponse_ID(lease),
         .ttl_s = etcdserverpb_LeaseTimeToLiveResponse_TTL(lease),
         .granted_ttl_s = etcdserverpb_LeaseTimeToLiveResponse_grantedTTL(lease),

@@ -27,7 +27,12 @@ class Background(subprocess.Popen):
         return self
 
 
-def servers_of(command):
-    """The address of each of its connections. gRPC may map IPv4 to IPv6."""
+def connections_of(command):
+    """The local and the remote address of each of its connections."""
     lines = subprocess.check_output(["ss", "-Htnp", "state", "established"], text=True).splitlines()
-    return ["127.0.0.1:" + line.split()[3].rpartition(":")[2] for line in lines if f"pid={command.pid}," in line]
+    return [tuple(line.split()[2:4]) for line in lines if f"pid={command.pid}," in line]
+
+
+def servers_of(command):
+    """The server's address for each of its connections. gRPC may map IPv4 to IPv6."""
+    return ["127.0.0.1:" + remote.rpartition(":")[2] for _, remote in connections_of(command)]
