@@ -6,11 +6,31 @@ import concurrent.futures
 
 import grpc
 from support import bulk, expect, main, test
-from support.examples import Watcher, Writer, examples
+from support.examples import Program, Watcher, Writer, examples
 from support.proto import kv
 from support.story import wait_until
 
 CODE = grpc.StatusCode
+
+WORKERS_AFTER_A_CALL = """
+import multiprocessing, os
+from client import Client
+
+client = Client([os.environ["PHALANX_ADDR"]])
+
+def work(method):
+    client.put(method.encode(), b"1")
+
+if __name__ == "__main__":
+    work("before")
+    for method in ("fork", "spawn"):
+        with multiprocessing.get_context(method).Pool(1) as pool:
+            try:
+                pool.apply(work, [method])
+            except RuntimeError as error:
+                print(error)
+    work("after")
+"""
 
 
 class ScriptedServer:
@@ -108,6 +128,26 @@ def the_commands_in_the_headers_work_without_tls(story):
         printed = example.run(example.write_command, PHALANX_ADDR=server.address.replace("127.0.0.1", "localhost"))
         expect(printed == f"revision {2 * count}\nrevision {2 * count + 1}\n", example.language, printed)
         expect(server.get("app/visits").value == b"%d" % count and server.get("app/color").value == b"blue")
+
+
+@test
+def an_unknown_argument_is_an_error(story):
+    for example in examples().values():
+        for arguments in ("127.0.0.1:1", "watch"):
+            command = example.watch_command.replace("watch app/", arguments)
+            program = Program(story, example, command, {})
+            program.process.stdin.close()
+            expect(program.lines_before_failure("PHALANX_ADDR lists the nodes") == [], program)
+
+
+@test
+def after_a_python_call_a_forked_worker_gets_an_error_and_a_spawned_one_writes(story):
+    server = story.server().start()
+    example = examples()["python"]
+    (example.folder / "workers.py").write_text(WORKERS_AFTER_A_CALL)
+    printed = example.run("python3 workers.py", PHALANX_ADDR=server.address)
+    expect(printed.count("forked after a gRPC call") == 1, printed)
+    expect([item.key for item in server.client().scan("", "").items] == [b"after", b"before", b"spawn"])
 
 
 if __name__ == "__main__":

@@ -305,6 +305,8 @@ func main() {
 	client := &Client{Addresses: strings.Split(cmp.Or(os.Getenv("PHALANX_ADDR"), "127.0.0.1:9000"), ",")}
 	if len(os.Args) == 3 && os.Args[1] == "watch" {
 		log.Fatal(client.Watch(context.Background(), os.Args[2], printChanges))
+	} else if len(os.Args) > 1 {
+		log.Fatal("the only arguments are 'watch PREFIX'; PHALANX_ADDR lists the nodes")
 	}
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {

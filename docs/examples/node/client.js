@@ -181,6 +181,8 @@ async function main(args) {
         console.log(`${item.modRevision} ${deleted ? `delete ${item.key}` : `put ${item.key} ${item.value}`}`);
       }
     }
+  } else if (args.length > 0) {
+    throw new Error("the only arguments are 'watch PREFIX'; PHALANX_ADDR lists the nodes");
   }
   for await (const line of createInterface({ input: process.stdin })) {
     const [command, ...words] = line.trim().split(/\s+/);

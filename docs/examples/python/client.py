@@ -205,6 +205,8 @@ def main() -> None:
                 key, value = (data.decode(errors="replace") for data in (change.item.key, change.item.value))
                 print(change.item.mod_revision, f"delete {key}" if change.deleted else f"put {key} {value}")
             sys.stdout.flush()
+    elif len(sys.argv) > 1:
+        sys.exit("the only arguments are 'watch PREFIX'; PHALANX_ADDR lists the nodes")
     for line in sys.stdin.buffer:
         match line.split():
             case [b"put", name, content]:
