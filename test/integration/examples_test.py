@@ -69,8 +69,9 @@ def a_powered_off_host(story):
 
 
 def a_partitioned_node(story):
-    """The programs can still reach it."""
-    scene = Scene(story)
+    """The programs can still reach it. The time until it ends their watches depends on the election timeout, so the
+    nodes have the default timings."""
+    scene = Scene(story, TICK_MS=200, ELECTION=20, HEARTBEAT=5)
     scene.cluster.isolate(scene.first)
     return scene
 

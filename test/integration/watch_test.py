@@ -8,7 +8,7 @@ import time
 from support import expect, main, test
 from support.client import CallFailed, insist
 from support.cluster import STEADY
-from support.story import CLI, wait_until
+from support.story import CLI, slowness, wait_until
 from support.watch import EtcdWatch, Follower, Watch
 
 import grpc
@@ -193,6 +193,25 @@ def a_server_that_stops_ends_its_watches(story):
         expect(False, etcd.next())
     except CallFailed as failed:
         expect(failed.code == CODE.UNAVAILABLE, failed)
+
+
+@test
+def ends_streams_three_election_timeouts_after_the_leader_is_lost(story):
+    election_s = 4
+    cluster = story.cluster(3, TICK_MS=100, ELECTION=10 * election_s).start()
+    leader = cluster.wait_until_all_follow()
+    watch = EtcdWatch(leader.client(), hasleader="true")
+    watch.create("a")
+    expect(watch.next().created)
+    began, stretch = time.monotonic(), slowness()
+    cluster.isolate(leader)
+    try:
+        expect(False, watch.next(60))
+    except CallFailed as failed:
+        expect(failed.detail == "etcdserver: no leader", failed)
+    timeouts = (time.monotonic() - began) / election_s  # the leader takes one to step down
+    story.say(f"the stream ended after {timeouts:.2f} election timeouts")
+    expect(3 < timeouts < 4 + 0.3 * max(stretch, slowness()), timeouts)
 
 
 @test

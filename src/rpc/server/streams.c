@@ -41,7 +41,9 @@ void rpc__streams_drain(struct rpc__queue *queue) {
 static void end_leaderless(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, leaderless);
     uint64_t since_ms = atomic_load(&queue->server->leaderless_since_ms);
-    bool is_to_end = since_ms != 0 && clock_ms() - since_ms >= queue->server->leaderless_ms;
+    uint64_t waited_ms = since_ms != 0 ? clock_ms() - since_ms : 0;
+    uint64_t limit_ms = queue->server->leaderless_ms;
+    bool is_to_end = waited_ms >= limit_ms;
     bool has_any = false;
     struct rpc__stream *stream;
     LIST_FOREACH (stream, &queue->streams, place) {
@@ -49,8 +51,11 @@ static void end_leaderless(struct rpc__timer *timer) {
         if (is_to_end && stream->needs_leader)
             rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, RPC__NO_LEADER);
     }
+    uint64_t next_ms = limit_ms / 4 + 1;
+    if (!is_to_end && limit_ms - waited_ms < next_ms) /* the streams end on time */
+        next_ms = limit_ms - waited_ms;
     if (has_any)
-        rpc__timer_set(queue, timer, queue->server->leaderless_ms / 4 + 1);
+        rpc__timer_set(queue, timer, next_ms);
 }
 
 static void on_shortage(struct rpc__job *job) {
