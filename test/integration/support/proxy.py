@@ -39,7 +39,7 @@ def inode_of(port):
     """Of the socket whose own end is this port on loopback; gRPC's are of the newer family. A
     connection that has ended, and bore the same port, is nobody's any more: it has the inode 0."""
     own_end = f"0100007F:{port:04X}"
-    for path in ("/proc/net/tcp6", "/proc/net/tcp"):
+    for path in filter(os.path.exists, ("/proc/net/tcp6", "/proc/net/tcp")):  # a kernel may lack IPv6
         with open(path) as table:
             for line in table:
                 fields = line.split()
