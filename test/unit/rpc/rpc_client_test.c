@@ -190,10 +190,12 @@ static void a_request_that_was_sent_and_not_answered_may_have_been_applied(void 
     struct rpc_outcome outcome = ask(f, KV_PUT, 1000, &response);
     assert_int_equal(outcome.code, RPC_DEADLINE_EXCEEDED);
     assert_false(outcome.is_not_applied);
+    follow(STATUS_OK, false, fine); /* a busy server may get to the request only now, or never */
     pthread_mutex_lock(&script.lock);
     struct rpc_call *held = script.held;
     pthread_mutex_unlock(&script.lock);
-    rpc_reply(held, &(struct kv_response){.status = STATUS_TIMEOUT});
+    if (held != NULL)
+        rpc_reply(held, &(struct kv_response){.status = STATUS_TIMEOUT});
 }
 
 static void without_a_connection_nothing_was_applied(void **state) {
