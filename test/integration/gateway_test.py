@@ -4,6 +4,7 @@ import base64
 import contextlib
 import http.client
 import json
+import pathlib
 import random
 import select
 import socket
@@ -345,15 +346,27 @@ def who_hangs_up_before_it_has_said_enough_is_closed_at_once(story):
         expect(ended == [gone], ended)
 
 
+def dial_crowd(server, count):
+    """The server drops a silent connection ten seconds after it has accepted it, and dialling a crowd can take
+    longer. So it accepts them all at the end, if the kernel can queue that many."""
+    if count < int(pathlib.Path("/proc/sys/net/core/somaxconn").read_text()):
+        server.pause()
+    crowd = [dial(server) for _ in range(count)]
+    server.resume()
+    return crowd
+
+
 @test
 def a_crowd_that_says_nothing_is_thinned_out(story):
     allow_files(4096)
     server = story.server(MEMORY_MB=64).start()
     limit = int(server.metric("phalanx_connections_limit"))
-    crowd = [dial(server) for _ in range(limit - 10)]
+    crowd = dial_crowd(server, limit - 10)
     expect(post(connect(server), "/v3/kv/put", {"key": text("a")})[0] == 200)
     expect(server.metric("phalanx_connections_closed_total") == 0, "a connection below the limit was closed")
-    crowd += [dial(server) for _ in range(54)]
+    for connection in crowd:  # their ten seconds may be over
+        connection.close()
+    crowd = dial_crowd(server, limit + 44)
     wait_until(lambda: server.metric("phalanx_connections_closed_total") >= 44, 20,
                "that the first ones are closed")
     expect(crowd[0].recv(1) == b"")
