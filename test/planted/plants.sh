@@ -12,6 +12,10 @@ seeds=${2:-0}
 for_seeds_alone=' forget_answers snapshot_forgets copy_keeps_its_identity stale_conversion_is_kept '
 missed=0
 ulimit -c 0
+# A failed test keeps its data, and these tests are meant to fail.
+TMPDIR=$(mktemp -d)
+export TMPDIR
+trap 'rm -rf "$TMPDIR"' EXIT
 cd "$(dirname "${BASH_SOURCE[0]}")/.." # where the stories of test/script are
 
 programs_of() { # pattern of a plant
