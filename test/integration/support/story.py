@@ -22,10 +22,11 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 
 
 def _built_last():
-    """The programs of `make programs` or of `make check`, whichever ran last. Each build writes Ninja's log."""
-    logs = [log for log in (ROOT / "build/.ninja_log", ROOT / "build/check/.ninja_log")
-            if log.exists() and (log.parent / "bin/phalanx-server").exists()]
-    return max(logs, key=lambda log: log.stat().st_mtime).parent / "bin" if logs else ROOT / "build/bin"
+    """The programs of `make programs` or of `make check`, whichever were linked last."""
+    programs = [folder / name for folder in (ROOT / "build/bin", ROOT / "build/check/bin")
+                if (folder / "phalanx-server").exists() and (folder / "phalanx").exists()
+                for name in ("phalanx-server", "phalanx")]
+    return max(programs, key=os.path.getmtime).parent if programs else ROOT / "build/bin"
 
 
 SERVER = os.environ.get("PHALANX_SERVER") or str(_built_last() / "phalanx-server")
