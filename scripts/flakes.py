@@ -36,6 +36,8 @@ def changed_tests() -> list[str]:
     version = re.findall(r"phalanx VERSION \S+ ", (ROOT / "CMakeLists.txt").read_text())[0]
     raised = output_of("git", "log", "--format=%H", f"-S{version}", "--", "CMakeLists.txt").split()
     release = f"{raised[-1]}^" if raised else "HEAD"
+    if raised and not output_of("git", "rev-parse", f"{release}@"):  # it has no parent
+        sys.exit("flakes: this clone lacks the last release; run `git fetch --unshallow`, or select tests with TESTS=")
     files = output_of("git", "diff", "--name-only", release, "--", "test").splitlines()
     files += output_of("git", "ls-files", "--others", "--exclude-standard", "test").splitlines()
     changed = {f"{Path(file).parts[1]}/{Path(file).stem}" for file in files}
@@ -53,7 +55,11 @@ def selection_of(patterns: list[str]) -> list[str]:
         return ["quick"]
     names = all_tests()
     for pattern in patterns:
-        if not any(re.search(pattern, name) for name in names):
+        try:
+            expression = re.compile(pattern)
+        except re.error as error:
+            sys.exit(f"flakes: {pattern} is not a regular expression: {error}")
+        if not any(map(expression.search, names)):
             sys.exit(f"flakes: no test matches {pattern}; `ctest --test-dir build -N` lists them")
     return ["-R", "|".join(patterns)]
 
