@@ -9,7 +9,7 @@ import shlex
 import time
 
 import grpc
-from support import expect, main, test
+from support import expect, main, proto, test
 from support.backup import Archive, start, take_base
 from support.reflection import methods
 from support.scene import ask, enable, login
@@ -146,10 +146,20 @@ def a_noisy_client_hides_no_refusal_of_another_and_its_lost_lines_are_counted(st
     client = node.client()
     enable(client, *READER)
 
+    def read_in_a_burst():
+        """One call after the other would stay below the limit of 20 lines a second on a busy machine."""
+        read = client.channel.unary_unary("/etcdserverpb.KV/Range")
+        request = proto.etcd_kv.RangeRequest(key=b"q").SerializeToString()
+        for response in [read.future(request, timeout=patient(20)) for _ in range(100)]:
+            response.exception()
+
     class Noise(Threads):
         def work(self, number, _chance):
             while not self.is_stopping:
-                ask(client, ['KV/Range key:"q"', 'Auth/Authenticate name:"eve" password:"x"'][number])
+                if number == 0:
+                    read_in_a_burst()
+                else:
+                    ask(client, 'Auth/Authenticate name:"eve" password:"x"')
 
     noise = Noise(story, range(2))
     story.at_end(noise.stop)
