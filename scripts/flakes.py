@@ -64,6 +64,14 @@ def selection_of(patterns: list[str]) -> list[str]:
     return ["-R", "|".join(patterns)]
 
 
+def install_packages(patterns: list[str]) -> None:
+    """The whole suite's packages need root, so tests of `make test` must do without them."""
+    names = [name for name in all_tests() if any(re.search(pattern, name) for pattern in patterns)]
+    needs_suite = any(name.startswith(("integration/", "stress/", "model/", "mounts/")) for name in names)
+    if status := subprocess.call(["scripts/setup.sh", "suite" if needs_suite else "quick"]):
+        sys.exit(status)
+
+
 @contextlib.contextmanager
 def busy_processes(count: int) -> Iterator[None]:
     """Each one also ends by itself if this script is killed."""
@@ -112,6 +120,7 @@ def main() -> int:
     parser.add_argument("tests", nargs="*", metavar="TEST")
     parser.add_argument("--runs", type=int, default=10, help="how often each test runs (10)")
     parser.add_argument("--busy", type=int, default=2, help="busy processes for each core (2)")
+    parser.add_argument("--setup", action="store_true", help="first install the packages that these tests need")
     options = parser.parse_args()
     if options.runs < 1:
         parser.error("the number of runs must be at least 1")
@@ -121,6 +130,8 @@ def main() -> int:
         print("flakes: no test has changed since the last release; TESTS= selects others")
         return 0
     selection = selection_of(patterns)
+    if options.setup:
+        install_packages(patterns)
     shutil.rmtree(LOGS, ignore_errors=True)
     LOGS.mkdir()
     counts: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
