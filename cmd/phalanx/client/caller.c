@@ -447,21 +447,18 @@ static enum cli_exit conclude(const struct pursuit *p, const char *command,
 /* ---- Requests ------------------------------------------------------------------------------ */
 
 struct kv_attempt {
-    struct kv_request request;
+    const struct kv_request *request;
     struct kv_response *response;
-    const struct cli_retry *retry; /* says whether the request id is still on */
 };
 
 static void attempt_kv(void *context, struct rpc_client *client, uint64_t timeout_ms,
                        struct rpc_outcome *ret_outcome) {
     struct kv_attempt *attempt = context;
-    attempt->request.has_request_id = attempt->retry->has_request_id;
-    rpc_client_kv(client, &attempt->request, timeout_ms, attempt->response, ret_outcome);
+    rpc_client_kv(client, attempt->request, timeout_ms, attempt->response, ret_outcome);
 }
 
 enum cli_exit cli_caller_kv(struct cli_caller *caller, const char *command,
-                            const struct kv_request *request, bool id_is_ours,
-                            struct kv_response *ret_response) {
+                            const struct kv_request *request, struct kv_response *ret_response) {
     const char *wrong = kv_request_check(request);
     if (wrong != NULL)
         return CLI_USAGE("%s: %s", command, wrong);
@@ -469,10 +466,9 @@ enum cli_exit cli_caller_kv(struct cli_caller *caller, const char *command,
         .caller = caller,
         .request = request,
         .retry = {.is_write = kv_request_is_write(request),
-                  .has_request_id = request->has_request_id,
-                  .id_is_ours = id_is_ours},
+                  .has_request_id = request->has_request_id},
     };
-    struct kv_attempt attempt = {*request, ret_response, &p.retry};
+    struct kv_attempt attempt = {request, ret_response};
     pursue(&p, true, attempt_kv, &attempt);
     char more[96] = "";
     if (p.retry.has_request_id && p.retry.is_open)

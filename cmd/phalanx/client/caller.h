@@ -37,11 +37,9 @@ typedef void cli_attempt(void *context, struct rpc_client *client, uint64_t time
                          struct rpc_outcome *ret_outcome);
 
 /* Send a KV request. `ret_response` is valid until the next request. On failure a line on stderr,
- * which names `command`, says why, and the exit status is returned. `id_is_ours`: the request id
- * was made for this request, not given by the user. */
+ * which names `command`, says why, and the exit status is returned. */
 enum cli_exit cli_caller_kv(struct cli_caller *caller, const char *command,
-                            const struct kv_request *request, bool id_is_ours,
-                            struct kv_response *ret_response);
+                            const struct kv_request *request, struct kv_response *ret_response);
 
 /* Likewise for what only etcd's API has, see rpc_client_etcd(). Its servers do not recognise a
  * write that is repeated: `may_repeat` says that it does no harm to apply it twice. */

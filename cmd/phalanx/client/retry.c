@@ -25,7 +25,6 @@ static const struct rule {
      CLI_EXIT_UNAVAILABLE},
     {RPC_FAILED_PRECONDITION, "", CLI_FINAL, SETTLED, CLI_EXIT_PRECONDITION},
     {RPC_NOT_FOUND, "", CLI_FINAL, REFUSED, CLI_EXIT_NOT_FOUND},
-    {RPC_ALREADY_EXISTS, "", CLI_FINAL, REFUSED, CLI_EXIT_ERROR},
     {RPC_OUT_OF_RANGE, "", CLI_FINAL, REFUSED, CLI_EXIT_ERROR},
 
     {RPC_UNAUTHENTICATED, "", CLI_LOG_IN, REFUSED, CLI_EXIT_ERROR},
@@ -68,24 +67,12 @@ bool cli_exit_is_outage(enum cli_exit end) {
     return end == CLI_EXIT_UNAVAILABLE || end == CLI_EXIT_UNKNOWN;
 }
 
-/* The servers have no room for another session. The client id was made for this request, and no
- * earlier attempt may have reached them, so nothing was applied. The request can go without an
- * id. */
-static bool is_one_client_too_many(const struct cli_retry *retry,
-                                   const struct rpc_outcome *outcome) {
-    return retry->id_is_ours && retry->has_request_id && !retry->is_open &&
-           outcome->code == RPC_RESOURCE_EXHAUSTED &&
-           strncmp(outcome->detail, "request_id:", strlen("request_id:")) == 0;
-}
-
 /* A refusal says nothing about an earlier attempt. An answer to a request with an id does, as the
  * servers answer it the same way each time. */
 static void note(struct cli_retry *retry, const struct rpc_outcome *outcome) {
     const struct rule *rule = rule_of(outcome);
     retry->end = rule->end;
-    if (is_one_client_too_many(retry, outcome))
-        retry->has_request_id = false;
-    else if (rule->fate == SETTLED)
+    if (rule->fate == SETTLED)
         retry->is_open = false;
     else
         retry->is_open |= rule->fate == OPEN && retry->is_write && !outcome->is_not_applied;

@@ -20,11 +20,10 @@ enum cli_remedy cli_remedy_of(const struct rpc_outcome *outcome);
 /* Whether a request that has ended with this status found no server that could serve it. */
 bool cli_exit_is_outage(enum cli_exit end);
 
-/* One request over all its attempts. Starts zeroed but for the first three. */
+/* One request over all its attempts. Starts zeroed but for the first two. */
 struct cli_retry {
     bool is_write;
-    bool has_request_id; /* a repeated write takes effect once; cleared if servers cannot keep it */
-    bool id_is_ours;     /* the id was made for this request, and never used before */
+    bool has_request_id; /* a repeated write takes effect once */
     bool is_open;        /* some attempt may have been applied, and no answer has settled it */
     enum cli_exit end;   /* by the newest attempt alone */
 };

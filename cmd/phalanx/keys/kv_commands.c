@@ -56,8 +56,7 @@ static enum cli_exit ask(const struct cli_invocation *invocation, const struct k
     struct cli_caller *caller = cli_caller_new(invocation->flags);
     if (caller != NULL) {
         struct kv_response response;
-        end = cli_caller_kv(caller, invocation->command->name, request,
-                            !id_is_given(invocation->flags), &response);
+        end = cli_caller_kv(caller, invocation->command->name, request, &response);
         if (end == CLI_EXIT_OK)
             end = print(invocation, request, &response);
     }

@@ -13,7 +13,7 @@ static enum cli_exit ask(struct cli_caller *caller, const char *command,
                          const struct kv_request *request, const struct kv_response *unknown,
                          struct kv_response *ret_response) {
     cli_caller_expect(caller, RPC_UNIMPLEMENTED);
-    enum cli_exit end = cli_caller_kv(caller, command, request, false, ret_response);
+    enum cli_exit end = cli_caller_kv(caller, command, request, ret_response);
     if (end == CLI_EXIT_OK || cli_caller_code(caller) != RPC_UNIMPLEMENTED)
         return end;
     *ret_response = *unknown;

@@ -198,7 +198,7 @@ static bool may_be_cut(const struct listing *l, const struct group *group, uint6
         return false;
     if (start_at_ms != 0)
         return request.wall_at_ms <= start_at_ms;
-    return cli_caller_kv(l->past.caller, "undo", &request, false, &response) == CLI_EXIT_OK &&
+    return cli_caller_kv(l->past.caller, "undo", &request, &response) == CLI_EXIT_OK &&
            response.moment.kind != KV_MOMENT_FOUND;
 }
 

@@ -167,7 +167,7 @@ static enum cli_exit put(size_t count, uint64_t timeout_ms, uint64_t client_id,
                                  .sequence = 1};
     struct cli_caller *caller = caller_of(count, timeout_ms);
     struct kv_response response = {0};
-    enum cli_exit end = cli_caller_kv(caller, "put", &request, false, &response);
+    enum cli_exit end = cli_caller_kv(caller, "put", &request, &response);
     *ret_node = end == CLI_EXIT_OK ? &nodes[response.revision - 1] : NULL;
     cli_caller_free(caller);
     return end;
@@ -294,7 +294,7 @@ static void a_server_that_hangs_up_is_left_alone_for_a_while(void **state) {
     struct cli_caller *caller = caller_of_addresses(address, 1500);
     struct kv_request request = {.operation = KV_GET, .key = bytes_of_text("k")};
     struct kv_response response = {0};
-    assert_int_equal(cli_caller_kv(caller, "get", &request, true, &response), CLI_EXIT_UNAVAILABLE);
+    assert_int_equal(cli_caller_kv(caller, "get", &request, &response), CLI_EXIT_UNAVAILABLE);
     cli_caller_free(caller);
     shutdown(greeter.listener, SHUT_RDWR); /* accept() ends */
     pthread_join(thread, NULL);
