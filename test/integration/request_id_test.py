@@ -94,5 +94,13 @@ def the_cli_fails_if_its_request_id_was_used_for_another_write(story):
     expect(again.status == 0 and again.out == first.out, again)
 
 
+@test
+def the_cli_neither_repeats_nor_advises_an_id_that_has_no_session(story):
+    server = story.server().start()
+    server.put("key", "1")
+    done = story.cli("put", "key", "2", "-request-id", "7:300", "-addr", server.address, "-timeout", "10m", timeout=60)
+    expect(done.status == 5 and "continue with a new client_id" in done.err and "7:300" not in done.err, done)
+
+
 if __name__ == "__main__":
     main()

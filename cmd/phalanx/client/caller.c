@@ -471,7 +471,7 @@ enum cli_exit cli_caller_kv(struct cli_caller *caller, const char *command,
     struct kv_attempt attempt = {request, ret_response};
     pursue(&p, true, attempt_kv, &attempt);
     char more[96] = "";
-    if (p.retry.has_request_id && p.retry.is_open)
+    if (p.retry.has_request_id && p.retry.is_open && cli_remedy_of(&p.outcome) != CLI_FINAL)
         snprintf(more, sizeof more,
                  ": repeat it within the hour with -request-id %" PRIu64 ":%" PRIu64,
                  request->client_id, request->sequence);
