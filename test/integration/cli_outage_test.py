@@ -2,6 +2,9 @@
 """Long-running commands outlast a dead connection, a slow link, a failover and a rotation of the cluster key."""
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
 
 from support import expect, main, test
 from support.background import Background
@@ -25,6 +28,40 @@ def a_lock_outlasts_dials_that_reach_the_dead_member_again(story):
     balancer.unplug(hanging_count=7)
     time.sleep(30)
     expect(lock.poll() is None, lock.output())
+
+
+class StallingProxy(grpc.GenericRpcHandler):
+    """An HTTP/2 proxy that passes on only the first response of a watch, and still responds to pings."""
+
+    def __init__(self, story, target):
+        self.channel, self.watch_count = grpc.insecure_channel(target), 0
+        server = grpc.server(ThreadPoolExecutor(16), [self], options=[("grpc.http2.max_ping_strikes", 0)])
+        self.address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+        server.start()
+        story.at_end(lambda: (server.stop(0), self.channel.close()))
+
+    def service(self, details):
+        def relay(requests, _):
+            for number, response in enumerate(self.channel.stream_stream(details.method)(requests)):
+                is_watch = details.method.endswith("/Watch")
+                self.watch_count += is_watch and number == 0
+                if not is_watch or number == 0:
+                    yield response
+        return grpc.stream_stream_rpc_method_handler(relay)
+
+
+@test
+def a_waiter_gets_the_lock_although_a_proxy_stalls_its_watch(story):
+    server = story.server().start()
+    server.put("k", "v")
+    proxy = StallingProxy(story, server.address)
+    holder = Background(story, server.address, "lock", "job", *JOB).wait_for("running")
+    waiter = Background(story, proxy.address, "lock", "job", *JOB)
+    wait_until(lambda: proxy.watch_count, 60, "its watch")
+    holder.terminate()
+    released_at = time.monotonic()
+    waiter.wait_for("running")
+    expect(time.monotonic() - released_at < 40, "it has waited for the reread of a mirror")
 
 
 @test

@@ -6,6 +6,9 @@
 /* A partitioned member ends a watch, but a proxy may stall it silently. */
 #define REREAD_MS 90000
 
+/* A lock or a push is blocked for as long as its watch is stalled, and rereads only a few keys. */
+#define BLOCKED_REREAD_MS 10000
+
 /* A token expires unless requests use it, and without a password no login can replace it. */
 #define TOKEN_REREAD_MS 5000
 
@@ -50,6 +53,7 @@ static bool is_past(void *until_ms) {
 
 enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
                                   struct rpc_watch_request request, uint64_t until_ms) {
+    until_ms = least(until_ms, clock_ms() + BLOCKED_REREAD_MS);
     return cli_wait_for(caller, command,
                         &(struct cli_wait){request, is_past, .context = &until_ms});
 }

@@ -5,8 +5,8 @@
 #include "phalanx/client/caller.h"
 
 /* Returns once the keys may have changed, so that the caller reads them again: after an event, a
- * compaction or a lost connection, at cli_reread_at_ms(), and at `until_ms` at the latest. Fails as
- * cli_caller_read(). */
+ * compaction or a lost connection, after 10 s of silence, and at `until_ms` at the latest.
+ * Fails as cli_caller_read(). */
 enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
                                   struct rpc_watch_request request, uint64_t until_ms);
 
@@ -19,7 +19,7 @@ struct cli_wait {
     bool is_reread; /* out: only the time of the reread has ended the wait */
 };
 
-/* Likewise, but until `is_due`. */
+/* Likewise, but until `is_due` or cli_reread_at_ms(). */
 enum cli_exit cli_wait_for(struct cli_caller *caller, const char *command, struct cli_wait *wait);
 
 /* When a command that begins to wait now should read its keys again, even without an event. */
