@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""`health` and `snapshot save` tell a node that is current from one that only runs."""
+"""`health`, `watch` and `snapshot save` tell a node that is current from one that only runs."""
 import datetime
 import time
 
 from support import expect, main, test
+from support.background import Background
 from support.cluster import Cluster
 from support.shell import OK, UNAVAILABLE, Shell
 from support.story import wait_until
@@ -34,6 +35,34 @@ def a_partitioned_node_is_neither_healthy_nor_saved(story):
     wait_until(lambda: sh("health", "-timeout", "1s")[0] == UNAVAILABLE, 60, "the loss of the quorum")
     _, _, err = Shell(f"{second.address},{third.address}")("put", "k", "v", "-timeout", "3s")
     expect(second.address.encode() in err and third.address.encode() in err and err.count(b"\n") == 1, err)
+
+
+@test
+def a_watch_that_starts_without_a_quorum_misses_no_change(story):
+    cluster = Cluster(story, 3).start()
+    first, second, third = cluster
+    second.put("k", "old")
+    cluster.wait_level()
+    cluster.isolate(first)
+    second.put("k", "missed")
+    first.wait_for_status(lambda status: not status.leader_id)
+
+    def watch(nodes, *flags):
+        return Background(story, ",".join(node.address for node in nodes), "watch", "k", "-timeout", "5s", *flags)
+
+    def values(command):
+        return [line.split("\t")[3] for line in command.output().splitlines() if "\tput\t" in line]
+
+    from_start, from_now, elsewhere = watch([first], "-from", 1), watch([first]), watch(cluster)
+    from_start.wait_for("\told\n")
+    for command in from_start, from_now:
+        command.wait_for("no leader")
+    third.put("k", "new")
+    elsewhere.wait_for("\tnew\n")
+    expect(values(elsewhere) == ["new"], "it began at the revision of the partitioned member")
+    cluster.heal()
+    expect(values(from_start.wait_for("\tnew\n")) == ["old", "missed", "new"], from_start.output())
+    expect(values(from_now.wait_for("\tnew\n")) == ["missed", "new"], from_now.output())
 
 
 @test

@@ -13,10 +13,11 @@ struct watch {
     const struct cli_invocation *invocation;
     struct cli_caller *caller;
     struct rpc_watch_request request;
-    uint64_t cluster_id; /* of the newest server; 0: not known */
-    uint64_t answers;    /* of all servers so far */
-    bool is_cut;         /* the newest stream had answers, and ended in a way that passes */
-    bool is_over;        /* nobody reads what is printed */
+    struct node_status server; /* the newest one; zeroed: not known */
+    uint64_t answers;          /* of all servers so far */
+    bool has_lacked_leader;    /* at some server, before the first answer */
+    bool is_cut;               /* the newest stream had answers, and ended in a way that passes */
+    bool is_over;              /* nobody reads what is printed */
     struct cli_caller *origin_caller; /* with -origin; the other one is busy with the stream */
     enum cli_exit end;                /* of reading origins */
 };
@@ -83,7 +84,8 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
     if (revision >= watch->request.from)
         watch->request.from = revision + 1;
     watch->is_over = !cli_output_flush() || watch->end != CLI_EXIT_OK;
-    return watch->is_over ? STATUS_ABORTED : STATUS_OK;
+    bool must_ask_for_leader = watch->request.may_be_stale && revision >= watch->server.revision;
+    return watch->is_over || must_ask_for_leader ? STATUS_ABORTED : STATUS_OK;
 }
 
 /* ---- Answers ------------------------------------------------------------------------------- */
@@ -93,11 +95,20 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
  * token. False: this server does not serve. */
 static bool ask_cluster(struct watch *watch, struct rpc_client *client, uint64_t timeout_ms,
                         struct rpc_outcome *ret_outcome) {
-    struct node_status status;
     char version[VERSION_BYTES_MAX];
-    rpc_client_status(client, timeout_ms, &status, version, sizeof version, ret_outcome);
-    watch->cluster_id = ret_outcome->code == RPC_OK ? status.cluster_id : 0;
+    rpc_client_status(client, timeout_ms, &watch->server, version, sizeof version, ret_outcome);
+    if (ret_outcome->code != RPC_OK)
+        watch->server = (struct node_status){0};
     return cli_remedy_of(ret_outcome) != CLI_ANOTHER_SERVER;
+}
+
+/* A new watch passes over one member without a leader, which may be partitioned. If the next
+ * attempt finds no leader either, the watch takes its first revision and the old changes from that
+ * member. It then waits for a leader, and misses no change. */
+static void allow_stale_start(struct watch *watch) {
+    bool lacks_leader = watch->answers == 0 && watch->server.leader_address[0] == '\0';
+    watch->request.may_be_stale = lacks_leader && watch->has_lacked_leader;
+    watch->has_lacked_leader |= lacks_leader;
 }
 
 static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
@@ -106,9 +117,10 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
     uint64_t before = watch->answers;
     if (!ask_cluster(watch, client, timeout_ms, ret_outcome))
         return;
+    allow_stale_start(watch);
     rpc_client_watch(client, &watch->request, timeout_ms, take, watch, ret_outcome);
     if (watch->answers > before) {
-        cli_caller_stay_in(watch->caller, watch->cluster_id);
+        cli_caller_stay_in(watch->caller, watch->server.cluster_id);
         watch->is_cut = cli_watch_resume(ret_outcome);
     }
     if (watch->is_over)

@@ -192,6 +192,8 @@ struct rpc_watch_request {
     struct bytes key;
     bool is_prefix; /* all that begin with `key` */
     int64_t from;   /* the first revision; 0: the next one */
+    /* Only for KVService.Watch: a member without a leader serves it too, and never ends it. */
+    bool may_be_stale;
     /* The rest is for etcd's API only. */
     bool omits_puts;
     struct bytes extra_key; /* is watched too, with responses of its own; empty: none */

@@ -25,6 +25,7 @@ struct transfer {
     struct rpc__call_end end;
     grpc_byte_buffer *message; /* the newest received; NULL: the stream has ended */
     bool is_resumable;         /* a watch, which its caller continues on a new connection */
+    bool may_be_stale;
     bool is_cancelled;
     bool is_sending;
     bool is_receiving; /* a message is asked for */
@@ -49,7 +50,7 @@ static void send_request(struct transfer *t, grpc_slice body) {
 static void start_call(struct transfer *t, grpc_slice body) {
     grpc_metadata metadata[2];
     size_t count = rpc__client_metadata(t->client, metadata);
-    if (t->is_resumable) /* otherwise it would stall at a partitioned member */
+    if (t->is_resumable && !t->may_be_stale) /* otherwise it would stall at a partitioned member */
         metadata[count++] = (grpc_metadata){.key = grpc_slice_from_static_string("hasleader"),
                                             .value = grpc_slice_from_static_string("true")};
     grpc_op ops[3] = {{.op = GRPC_OP_SEND_INITIAL_METADATA}};
@@ -226,6 +227,7 @@ void rpc_client_watch(struct rpc_client *client, const struct rpc_watch_request 
     struct watch watch = {.transfer = {.take = take_changes, .is_resumable = true},
                           .sink = sink,
                           .context = context};
+    watch.transfer.may_be_stale = request->may_be_stale;
     call(client, "/phalanx.v1.KVService/Watch", rpc__encode_watch(request), &watch.transfer,
          timeout_ms, UINT64_MAX, ret_outcome);
 }
