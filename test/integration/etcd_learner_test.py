@@ -13,7 +13,7 @@ from support.scene import ask, enable, login, stream
 from support.story import wait_until
 
 NOT_AT_LEARNER = "FAILED_PRECONDITION etcdserver: rpc not supported for learner"
-CATCHING_UP = "UNAVAILABLE this learner is still catching up; try another member"
+CATCHING_UP = "UNAVAILABLE there is no connection available"  # after which etcd's Go client repeats a write
 CALLS = ('KV/Range key:"a"', 'KV/Put key:"a" value:"1"', "Lease/LeaseGrant TTL:60", "Lease/LeaseKeepAlive ID:1",
          "Cluster/MemberList", "Maintenance/Alarm", "Auth/AuthStatus", 'Watch/Watch create_request:{key:"a"}')
 

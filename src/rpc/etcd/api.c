@@ -9,11 +9,11 @@ static struct rpc__etcd_member member_of(struct rpc_server *server) {
                                      server->ports[0].has_scheme[true]};
 }
 
+/* etcd's Go client repeats a write at its next endpoint only after these exact texts. */
 static struct rpc__error learner_refusal(const struct rpc_server *server) {
     static const struct rpc__error errors[] = {
         [RPC_LEARNER_SERVES] = {GRPC_STATUS_OK, NULL},
-        [RPC_LEARNER_CATCHING_UP] = {GRPC_STATUS_UNAVAILABLE,
-                                     "this learner is still catching up; try another member"},
+        [RPC_LEARNER_CATCHING_UP] = {GRPC_STATUS_UNAVAILABLE, "there is no connection available"},
         [RPC_LEARNER_AS_ETCD] = {GRPC_STATUS_FAILED_PRECONDITION,
                                  "etcdserver: rpc not supported for learner"},
     };
