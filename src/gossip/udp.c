@@ -38,6 +38,13 @@ union name {
 
 /* ---- Addresses ------------------------------------------------------------------------------- */
 
+/* A machine without IPv6 can use only IPv4 addresses, and the wildcard. */
+static bool can_use(const struct udp *udp, const struct gossip_address *address) {
+    struct in6_addr ip;
+    memcpy(&ip, address->ip, sizeof ip);
+    return !udp->is_v4 || IN6_IS_ADDR_V4MAPPED(&ip) || IN6_IS_ADDR_UNSPECIFIED(&ip);
+}
+
 static socklen_t name_of(const struct udp *udp, const struct gossip_address *address,
                          union name *ret_name) {
     *ret_name = (union name){0};
@@ -86,7 +93,7 @@ static enum status open_socket(struct udp *udp) {
 static enum status bind_port(struct udp *udp, uint16_t port) {
     struct gossip_address address;
     union name name;
-    if (!gossip_address_parse(udp->config.ip, port, &address))
+    if (!gossip_address_parse(udp->config.ip, port, &address) || !can_use(udp, &address))
         return STATUS_INVALID;
     socklen_t len = name_of(udp, &address, &name);
     if (bind(udp->fd, &name.any, len) == 0)
@@ -205,6 +212,8 @@ void udp_free(struct udp *udp) {
 void udp_send(struct udp *udp, const struct gossip_address *to, struct bytes bytes) {
     union name name;
     CHECK(bytes.len <= UDP_BYTES_MAX);
+    if (!can_use(udp, to))
+        return;
     socklen_t len = name_of(udp, to, &name);
     /* What cannot be sent is lost, as on the network. */
     (void)sendto(udp->fd, bytes.data, bytes.len, MSG_DONTWAIT, &name.any, len);

@@ -9,13 +9,22 @@
 
 #include <cmocka.h>
 
+#include <errno.h>
 #include <netinet/in.h>
 #include <semaphore.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #define FIRST_PORT 21000
 #define PORTS 400
+
+static bool lacks_ipv6; /* as a kernel that was started with ipv6.disable=1 */
+
+int socket(int family, int type, int protocol) {
+    errno = EAFNOSUPPORT;
+    return lacks_ipv6 && family == AF_INET6 ? -1 : (int)syscall(SYS_socket, family, type, protocol);
+}
 
 /* What a socket's thread received last; the semaphore counts them. */
 struct receiver {
@@ -111,6 +120,28 @@ static void both_families_go_through_one_socket(void **state) {
     stop(&b);
 }
 
+/* The last four bytes of this address are those of 127.0.0.1. */
+static void without_ipv6_no_address_is_cut_to_ipv4(void **state) {
+    const struct udp_config config = {.ip = "fdaa::7f00:1",
+                                      .port = FIRST_PORT,
+                                      .port_count = PORTS};
+    struct receiver a, b;
+    struct udp *udp = NULL;
+    (void)state;
+    lacks_ipv6 = true;
+    enum status status = udp_new(&config, &udp);
+    start(&a, "::");
+    start(&b, "::");
+    lacks_ipv6 = false;
+    assert_int_equal(status, STATUS_INVALID);
+    const struct gossip_address unreachable = address_of(config.ip, &b);
+    udp_send(a.udp, &unreachable, bytes_of_text("lost"));
+    send_and_compare(&a, &b, "127.0.0.1", 1);
+    stop(&a);
+    assert_int_not_equal(sem_trywait(&b.arrived), 0);
+    stop(&b);
+}
+
 static void an_ipv4_address_is_bound_too(void **state) {
     struct receiver a, b;
     (void)state;
@@ -189,6 +220,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_wildcard_address_takes_ipv4),
         cmocka_unit_test(both_families_go_through_one_socket),
+        cmocka_unit_test(without_ipv6_no_address_is_cut_to_ipv4),
         cmocka_unit_test(an_ipv4_address_is_bound_too),
         cmocka_unit_test(a_taken_port_is_told),
         cmocka_unit_test(an_address_of_others_is_told),
