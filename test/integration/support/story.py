@@ -22,7 +22,10 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 
 
 def _built_last():
-    """The programs of `make programs` or of `make check`, whichever were linked last."""
+    """The programs of `make programs` or of `make check`, whichever were linked last. Targets such as
+    `make volumes` build the former, and must not test a newer debug build."""
+    if "MAKELEVEL" in os.environ:
+        return ROOT / "build/bin"
     programs = [folder / name for folder in (ROOT / "build/bin", ROOT / "build/check/bin")
                 if (folder / "phalanx-server").exists() and (folder / "phalanx").exists()
                 for name in ("phalanx-server", "phalanx")]
