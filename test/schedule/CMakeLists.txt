@@ -6,9 +6,9 @@
 #   mixed      all others: real processes, which use about a quarter of a core
 
 set(computing "^(sim|bootstrap|gossip|members|planted|model|style|check)/")
-set(waiting backup_upkeep cli_events cli_fleet cli_return cluster_disk copies cpu_shortage lineage
-  lost_cluster member_lifecycle membership mesh_view ok_to_stop partition readiness rebuild
-  restore_cluster space_alerts stream_permissions tokens)
+set(waiting backup_upkeep cli_events cli_fleet cli_return cluster_disk copies cpu_shortage divergence
+  lineage lost_cluster member_lifecycle membership mesh_view monitor ok_to_stop partition readiness
+  rebuild restore_cluster space_alerts stream_permissions tokens)
 
 # The long tests, longest first, so that none of them runs alone at the end.
 set(long crash mesh harmless_faults planted sim discovery backup backup_upkeep membership dashboard
