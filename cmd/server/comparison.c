@@ -1,5 +1,5 @@
 /* Exchanges state hashes with the other members, and publishes the result of comparing them.
- * Nothing acts on that result, so a false alarm cannot cost the quorum. */
+ * No member stops because of that result, so a false alarm cannot cost the quorum. */
 #include "server/internal.h"
 
 static struct health_states states_of(const struct server *s, const struct node_report *report) {
@@ -23,13 +23,17 @@ static const struct node_difference *first_difference(const struct node_comparis
 }
 
 /* The log records every difference, also one that ends before its alert is raised. */
-static void log_change(const struct node_comparison *was, const struct node_comparison *is) {
-    const struct node_difference *difference = first_difference(is);
-    if (difference && !first_difference(was))
-        log_error("state hash mismatch: members have different data; run `phalanx doctor`",
-                  log_u64("index", difference->index));
-    else if (!difference && first_difference(was))
-        log_info("the state hashes of the reachable members match again");
+static void begin_mismatch(const struct node_difference *difference) {
+    log_error("state hash mismatch: members have different data; run `phalanx doctor`",
+              log_u64("index", difference->index));
+}
+
+/* If the member that differed has ever led, the archive holds its data or its hashes, and a restore
+ * cannot replay past them. */
+static void end_mismatch(struct server *s) {
+    log_info("the state hashes of the reachable members match again");
+    if (s->backup)
+        backup_uploader_renew_base(s->backup);
 }
 
 void server__compare_states(struct server *s, const struct node_report *report) {
@@ -38,7 +42,11 @@ void server__compare_states(struct server *s, const struct node_report *report) 
     peers_tell_hashes(s->peers, replica_hashes(s->replica));
     const struct health_states states = states_of(s, report);
     const struct node_comparison comparison = health_compare(&s->compared_pairs, &states);
-    log_change(&s->comparison, &comparison);
+    const struct node_difference *difference = first_difference(&comparison);
+    if (difference && !first_difference(&s->comparison))
+        begin_mismatch(difference);
+    else if (!difference && first_difference(&s->comparison))
+        end_mismatch(s);
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
     s->comparison = comparison;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);

@@ -250,6 +250,13 @@ bool backup_uploader_awaits_flush(const struct backup_uploader *uploader) {
     return uploader->awaits_flush;
 }
 
+void backup_uploader_renew_base(struct backup_uploader *uploader) {
+    struct backup_shared *shared = backup__lock(uploader);
+    shared->asked_index = shared->applied_index;
+    uploader->bases.due_at_ms = 0;
+    backup__unlock(uploader);
+}
+
 void backup_uploader_take(struct backup_uploader *uploader, uint64_t ticket,
                           struct node_backup_taking *ret_taking) {
     struct backup_shared *shared = backup__lock(uploader);

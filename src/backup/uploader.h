@@ -51,6 +51,10 @@ bool backup_uploader_awaits_flush(const struct backup_uploader *uploader);
 void backup_uploader_take(struct backup_uploader *uploader, uint64_t ticket,
                           struct node_backup_taking *ret_taking);
 
+/* Asks for a base that includes all applied entries. If this node does not lead, it takes that base
+ * when it does, unless the archive has one by then. */
+void backup_uploader_renew_base(struct backup_uploader *uploader);
+
 /* Records why this node could not write the heartbeat, for its reports. NULL: it could. */
 void backup_uploader_note_heartbeat(struct backup_uploader *uploader, const char *problem);
 

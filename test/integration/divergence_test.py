@@ -7,6 +7,7 @@ import urllib.error
 import urllib.request
 
 from support import bulk, exits, expect, main, test
+from support.backup import Archive, lead, wait_until_stored
 from support.cluster import STEADY
 from support.divergence import (
     CLUSTER_ALERT,
@@ -85,6 +86,26 @@ def a_leader_is_named_under_load_after_the_key_is_overwritten(story):
     load.stop()
     repair_member(story, cluster, odd, problem)
     cluster.wait_level()
+
+
+@test
+def the_backup_restores_after_a_diverged_leader_is_repaired(story):
+    archive = Archive(story)
+    cluster = story.cluster(3, **STEADY, **archive.settings).start()
+    odd, other = cluster.others(wait_until_stored(cluster.leader()))
+    garble_put(story, cluster, {odd: WRONG_VALUE})
+    lead(cluster, odd)
+    odd.put("later", "1")
+    wait_until_stored(odd)
+    problem = expect_reported(story, cluster, odd)
+    archive.fails("export", says=["does not replay to its state hash"])
+    expect(len(archive.files("base")) == 1)
+    repair_member(story, cluster, odd, problem)
+    wait_until(lambda: len(archive.files("base")) > 1, 60, "a new base")
+    other.put("later", "2")
+    wait_until_stored(cluster.leader())
+    expect(archive.keys() == {"config": VALUE, "later": "2"})
+    expect(len(archive.files("base")) <= 3, "each of the two other members takes at most one")
 
 
 def repair_dispute(story, cluster, trusted):
