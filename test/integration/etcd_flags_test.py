@@ -88,6 +88,7 @@ def says_how_it_is_used_and_which_version_it_starts(story):
     done = call(story, "--help")
     expect(done.returncode == 0 and done.stdout.startswith("Starts phalanx-server"), done)
     expect("\n  phalanx-etcd --name a " in done.stdout and "set -eu" not in done.stdout, done.stdout)
+    expect(done.stdout.count("members compare their data; a mismatch stops nothing") == 4, done.stdout)
     done = call(story, "--version")
     expect(done.returncode == 0 and done.stdout.startswith("phalanx-server "), done)
 

@@ -1,7 +1,7 @@
 #include "server/settings/etcd/internal.h"
 
 #define BBOLT "it tunes etcd's storage engine"
-#define CHECKSUMS "data is always checksummed and compared"
+#define COMPARED "members compare their data; a mismatch stops nothing"
 #define DISCOVERY "give --initial-cluster, --discovery-token or DISCOVERY_DNS"
 #define INTERNALS "it tunes etcd's internals"
 #define RETENTION "LOG_KEEP_MB and LOG_KEEP_ENTRIES bound the log"
@@ -87,10 +87,10 @@ const struct etcd__flag etcd__flags[] = {
 
     BUILT_IN("pre-vote", "elections always begin with a pre-vote"),
     BUILT_IN("strict-reconfig-check", "changes that lose the quorum are refused"),
-    BUILT_IN("initial-corrupt-check", CHECKSUMS),
-    BUILT_IN("corrupt-check-time", CHECKSUMS),
-    BUILT_IN("compact-hash-check-enabled", CHECKSUMS),
-    BUILT_IN("compact-hash-check-time", CHECKSUMS),
+    BUILT_IN("initial-corrupt-check", COMPARED),
+    BUILT_IN("corrupt-check-time", COMPARED),
+    BUILT_IN("compact-hash-check-enabled", COMPARED),
+    BUILT_IN("compact-hash-check-time", COMPARED),
     BUILT_IN("socket-reuse-address", "listeners always set SO_REUSEADDR"),
     BUILT_IN("logger", "the log is always structured"),
 
