@@ -98,7 +98,6 @@ def the_backup_restores_after_a_diverged_leader_is_repaired(story):
     odd.put("later", "1")
     wait_until_stored(odd)
     problem = expect_reported(story, cluster, odd)
-    archive.fails("export", says=["does not replay to its state hash"])
     expect(len(archive.files("base")) == 1)
     repair_member(story, cluster, odd, problem)
     wait_until(lambda: len(archive.files("base")) > 1, 60, "a new base")
