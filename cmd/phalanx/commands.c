@@ -248,7 +248,7 @@ const struct cli_command cli_commands[] = {
      "Checks versions, settings, clocks, certificates, the backup and the alerts. Needs no\n"
      "quorum.\n"
      "Exits with 1 if it finds a problem, and with 4 if no server responds.",
-     0, 0, FLAGS(ASKING, FLAG(BUNDLE)), cli_run_doctor},
+     0, 0, FLAGS(ASKING, FLAG(IGNORE_NOTICES), FLAG(BUNDLE)), cli_run_doctor},
     {"status", "", NULL, "print the status of each server",
      "Queries every address given. JSON output has one object per line. With -all, one server\n"
      "reports the cluster's problems, most severe first, and the last status of every node;\n"

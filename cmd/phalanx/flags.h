@@ -73,6 +73,7 @@ enum cli_flag {
     CLI_FLAG_SPLIT,
     CLI_FLAG_ALLOW_PLAINTEXT,
     CLI_FLAG_STRICT,
+    CLI_FLAG_IGNORE_NOTICES,
     CLI_FLAG_BUNDLE,
     CLI_FLAG_HELP,
     CLI_FLAG_VERSION,
@@ -158,6 +159,7 @@ struct cli_flags {
     uint64_t exec_timeout_ms; /* 0: none, or not given */
     bool allows_plaintext;
     bool is_strict;
+    bool ignores_notices;
     const char *bundle; /* a path; NULL: not given */
     bool wants_help;
     bool wants_version;

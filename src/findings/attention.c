@@ -6,7 +6,7 @@
 /* The alerts for an unfinished key rollout in deploy/alerts.yaml wait as long. */
 #define ROLLOUT_MS ((uint64_t)30 * 60 * 1000)
 
-enum urgency { AT_ONCE, AFTER_RESTART, AFTER_ROLLOUT, NEVER };
+enum urgency { AT_ONCE, AFTER_RESTART, AFTER_ROLLOUT, NEVER, NOTICE };
 
 static const struct {
     const char *name;
@@ -21,12 +21,11 @@ static const struct {
     /* Changing a key takes several rolling restarts. */
     {"PhalanxKeyOptional", AFTER_ROLLOUT},
     {"PhalanxKeyRotation", AFTER_ROLLOUT},
-    /* Notices: they report what the cluster has already done, or follow from an operator's choice.
-     * They can last for days, and would hide every other problem meanwhile. */
-    {"PhalanxRestored", NEVER},
-    {"PhalanxHistoryShortened", NEVER},
-    {"PhalanxRegionHoldsQuorum", NEVER},
-    {"PhalanxLeaderMisplaced", NEVER},
+    /* These can last for days, and would hide every other problem meanwhile. */
+    {"PhalanxRestored", NOTICE},
+    {"PhalanxHistoryShortened", NOTICE},
+    {"PhalanxRegionHoldsQuorum", NOTICE},
+    {"PhalanxLeaderMisplaced", NOTICE},
 };
 
 static enum urgency urgency_of(const struct node_finding *finding) {
@@ -34,6 +33,10 @@ static enum urgency urgency_of(const struct node_finding *finding) {
         if (strcmp(exceptions[i].name, finding->name) == 0)
             return exceptions[i].urgency;
     return AT_ONCE;
+}
+
+bool findings_is_notice(const struct node_finding *finding) {
+    return urgency_of(finding) == NOTICE;
 }
 
 /* A new leader times its findings from zero, although a member may have been silent for hours. */
@@ -52,7 +55,8 @@ static bool needs_operator(const struct node_report *report, const struct node_f
     case AT_ONCE: return true;
     case AFTER_RESTART: return lasted_ms(report, finding) >= restart_ms;
     case AFTER_ROLLOUT: return finding->for_ms >= ROLLOUT_MS;
-    case NEVER: return false;
+    case NEVER:
+    case NOTICE: return false;
     }
     return true;
 }

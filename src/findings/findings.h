@@ -70,6 +70,9 @@ void findings_look(struct findings *findings, const struct findings_view *view,
  * as it is. */
 void findings_merge(struct node_findings *all, const struct node_finding *told, size_t count);
 
+/* A notice reports what the cluster has already done, or follows from an operator's choice. */
+bool findings_is_notice(const struct node_finding *finding);
+
 /* The worst of the report's findings that needs an operator, or NULL. A notice never does. What a
  * member's restart causes does after `restart_ms`, and a finding of a later version at once. */
 const struct node_finding *findings_needing_operator(const struct node_report *report,

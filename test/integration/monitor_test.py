@@ -92,6 +92,25 @@ def it_notices_a_failing_backup_and_an_alarm(story):
 
 
 @test
+def a_shortened_history_is_only_a_notice(story):
+    monitor = Monitor(story)
+    server = story.server(**monitor.settings, STATE_MAX_MB=4).start()
+    client = server.client()
+
+    def overwrite_until_compacted():
+        bulk.call(client, "Put", key=b"key", value=bytes(100_000))
+        return client.current_status().compact_revision > 0
+    wait_until(overwrite_until_compacted, 60, "an early compaction")
+    revision = bulk.call(client, "Put", key=b"key", value=b"small").header.revision
+    bulk.call(client, "Compact", revision=revision, physical=True)  # ends PhalanxQuota
+    wait_until(lambda: (done := printed_check(story, server)).status == 0 and "compacted history early" in done.out,
+               60, "that the check passes with a note")
+    monitor.wait_until_up()
+    done = story.cli("doctor", "-addr", server.address)
+    expect(done.status == 1 and re.search("warning: .* compacted history early", done.out), done)
+
+
+@test
 def a_rolling_upgrade_and_a_key_rotation_stay_quiet(story):
     """Without PHALANX_PREVIOUS, the first round only adds the setting."""
     monitor = Monitor(story)

@@ -214,13 +214,18 @@ static bool is_known(const struct doctor *d, const struct node_finding *finding)
     return has_problem(d, finding->name, finding->about);
 }
 
+static enum doctor_severity severity_of(const struct doctor *d,
+                                        const struct node_finding *finding) {
+    if (d->flags->ignores_notices && findings_is_notice(finding))
+        return DOCTOR_NOTE;
+    return finding->severity == NODE_CRITICAL ? DOCTOR_CRITICAL : DOCTOR_WARNING;
+}
+
 static void check_alerts(struct doctor *d, const struct node_findings *findings) {
     for (const struct node_finding *f = findings->list; f < findings->list + findings->count; f++) {
         if (is_known(d, f))
             continue;
-        struct doctor_problem *p =
-            doctor_add(d, f->severity == NODE_CRITICAL ? DOCTOR_CRITICAL : DOCTOR_WARNING, f->name,
-                       f->about);
+        struct doctor_problem *p = doctor_add(d, severity_of(d, f), f->name, f->about);
         failure_print(&p->text, "%s", f->text);
         failure_print(&p->action, "%s", findings_advice(f));
     }
