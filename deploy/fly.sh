@@ -22,7 +22,7 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 size=5 # BOOTSTRAP_EXPECT in fly.toml
 volume_name=phalanx_data
-volume_gb_max=256 # four times the largest state
+volume_gb_max=256 # ample for two copies of the largest state, which has 64 GiB
 wait_s=${PHALANX_WAIT_S:-300}
 app='' bucket='' restore_file='' monitor_url='' org='' image='' regions=''
 
@@ -288,6 +288,7 @@ doubled_gb() { # machine percent
 
 # The app may have grown since its file was saved, and only a replay shows how much space a
 # compressed backup needs. The restart clears the blank machine's report, so that it counts once.
+# A volume that is half full has no space for the second copy that a repair needs.
 fit_backup() {
     local machine gb
     has BACKUP_URL "$secrets" || return 0
@@ -297,7 +298,7 @@ fit_backup() {
                 gb=$(doubled_gb "$machine" 0) && fly machine restart "$machine" --app "$app" && extend_volumes "$gb"
                 ;;
             *"restoring cluster"*) echo "machine $machine is replaying the backup" ;;
-            *) [ -n "$restore_file" ] && gb=$(doubled_gb "$machine" 80) && extend_volumes "$gb" ;;
+            *) [ -n "$restore_file" ] && gb=$(doubled_gb "$machine" 50) && extend_volumes "$gb" ;;
         esac || true
     done
 }

@@ -59,15 +59,28 @@ def an_app_with_smaller_volumes_than_the_default_keeps_them(story):
     fly.expect_sizes(DEFAULT, 1)
 
 
-@test
-def a_restore_extends_volumes_that_are_too_small(story):
+def with_lost_app(story):
     fly = Fly(story)
     fly.saved_file.parent.mkdir()
     fly.saved_file.write_text("CLUSTER=old\n" + "".join(f"export {name}={value}\n" for name, value in BACKUP.items()))
     fly.lose_app("new")
+    return fly
+
+
+@test
+def a_restore_extends_volumes_that_are_too_small(story):
+    fly = with_lost_app(story)
     fly.state_gb = 5.9
     expect("extending volume" in fly.script("--restore", fly.saved_file))
     fly.expect_sizes(DEFAULT, 12)
+
+
+@test
+def a_restore_leaves_space_for_a_second_copy(story):
+    fly = with_lost_app(story)
+    fly.state_gb = 2
+    fly.script("--restore", fly.saved_file)
+    fly.expect_sizes(DEFAULT, 6)
 
 
 @test
