@@ -46,7 +46,7 @@ takeover:
 
 # Kubernetes cannot change these for an existing StatefulSet; see "Enlarge the volumes".
 storage:
-  size: 8Gi
+  size: 8Gi  # holds an eighth of its size in live data
   className: ""  # by default the cluster's default class
 
 # The server derives its memory budget from the limit.
