@@ -205,7 +205,7 @@ const struct setting settings__table[SETTING_COUNT] = {
         MEBIBYTES(state_reserve_bytes, 1, 8192)},
     [SETTING_STATE_DEFRAG_MB] = {"STATE_DEFRAG_MB", "0", NULL, "defragment at startup to free this much; 0: off",
         MEBIBYTES(state_defrag_bytes, 0, STORE_FILE_BYTES_MAX / MIB)},
-    [SETTING_STATE_AUTO_DEFRAG] = {"STATE_AUTO_DEFRAG", "true", NULL, "defragment near the quota, if that frees space",
+    [SETTING_STATE_AUTO_DEFRAG] = {"STATE_AUTO_DEFRAG", "true", NULL, "defragment when the quota or disk needs space",
         SWITCH(has_auto_defrag)},
     [SETTING_LOG_RESERVE_MB] = {"LOG_RESERVE_MB", "16", NULL, "space kept for the log on a full disk",
         MEBIBYTES(log_reserve_bytes, 1, 8192)},
