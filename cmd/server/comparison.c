@@ -6,11 +6,12 @@ static struct health_states states_of(const struct server *s, const struct node_
     struct health_states states = {.count = report->member_count, .quorum = report->quorum};
     for (size_t i = 0; i < report->member_count; i++) {
         const struct node_member *member = &report->members[i];
-        states.members[i] = (struct health_state){
-            .id = member->identity,
-            .is_voter = member->is_voter,
-            .hashes = member->is_self ? replica_hashes(s->replica)
-                                      : peers_hashes(s->peers, member->identity)};
+        states.members[i] =
+            (struct health_state){.id = member->identity,
+                                  .is_voter = member->is_voter,
+                                  .hashes = member->is_self
+                                                ? replica_hashes(s->replica)
+                                                : peers_hashes(s->peers, member->identity)};
     }
     return states;
 }

@@ -13,10 +13,10 @@
 static const char local_settings[] =
     " NODE_ID NODE_REGION PEERS CLUSTER DATA_DIR JOIN_EXISTING BOOTSTRAP_EXPECT SEEDS BIND_PORT "
     "TLS_NAME HTTP_HOSTS DEBUG_HOSTS MEMORY_MB GRPC_THREADS ";
-static const char *const local_words[] = {"ADDR",        "LISTEN_",   "ADVERTISE_", "DISCOVERY_",
-                                          "_CERT",       "_CA",       "_CRL",       "_KEY_FILE",
-                                          "TLS_KEY",     "DIAL_KEY",  "JWT_",       "GOSSIP_KEY",
-                                          "CLUSTER_KEY", "BACKUP_KEY",  "MONITOR_URL"};
+static const char *const local_words[] = {"ADDR",        "LISTEN_",    "ADVERTISE_", "DISCOVERY_",
+                                          "_CERT",       "_CA",        "_CRL",       "_KEY_FILE",
+                                          "TLS_KEY",     "DIAL_KEY",   "JWT_",       "GOSSIP_KEY",
+                                          "CLUSTER_KEY", "BACKUP_KEY", "MONITOR_URL"};
 
 /* Settings whose mismatch is a warning. Other non-local settings only produce a note. */
 static const struct {

@@ -24,7 +24,8 @@ static void apply_to(size_t number, raft_index index) {
     struct member *m = &members[number];
     while (m->applied < index) {
         m->applied++;
-        node_hashes_add(&m->hashes, (struct node_hash){m->applied, mix_bits(m->applied) + m->error});
+        node_hashes_add(&m->hashes,
+                        (struct node_hash){m->applied, mix_bits(m->applied) + m->error});
     }
 }
 

@@ -78,7 +78,8 @@ static void each_fact_fails_its_probes_and_no_others(void **state) {
         {&status.disk_is_full, PROBE(CLI) | PROBE(ETCD_SPACE)},
         {&status.is_cluster_full, PROBE(CLI) | PROBE(ETCD_SPACE)},
         {&status.has_space_alarm, PROBE(CLI) | PROBE(ETCD_SPACE)},
-        {&status.has_corrupt_alarm, PROBE(CLI) | PROBE(ETCD_CORRUPTION) | PROBE(ETCD_DATA_CORRUPTION)},
+        {&status.has_corrupt_alarm,
+         PROBE(CLI) | PROBE(ETCD_CORRUPTION) | PROBE(ETCD_DATA_CORRUPTION)},
         {&status.comparison.is_diverged, PROBE(CLI) | PROBE(ETCD_DATA_CORRUPTION)},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
