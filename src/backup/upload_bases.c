@@ -29,7 +29,7 @@ static bool is_base_due(const struct backup_uploader *u, const struct backup_sha
     bool is_old = seen->logged_ms - least(seen->base_logged_ms, seen->logged_ms) > interval_ms;
     bool is_outweighed =
         seen->bytes_since_base > seen->base.bytes && seen->bytes_since_base > REPLAY_BYTES_MIN;
-    if (seen->base_requests > seen->served_requests || seen->base.end.index < seen->asked_index)
+    if (seen->base_requests > seen->served_requests || seen->base.end.index < seen->renew_index)
         return seen->flushed_index >= seen->asked_index;
     return (is_old || is_outweighed) && seen->flushed_index > seen->base.end.index;
 }

@@ -252,7 +252,7 @@ bool backup_uploader_awaits_flush(const struct backup_uploader *uploader) {
 
 void backup_uploader_renew_base(struct backup_uploader *uploader) {
     struct backup_shared *shared = backup__lock(uploader);
-    shared->asked_index = shared->applied_index;
+    shared->asked_index = shared->renew_index = shared->applied_index;
     uploader->bases.due_at_ms = 0;
     backup__unlock(uploader);
 }

@@ -91,7 +91,8 @@ struct backup_shared {
     uint64_t late_at_ms;     /* when a segment last took over 2 s; 0: never */
     uint64_t base_requests;  /* number of bases requested so far */
     uint64_t served_requests;
-    raft_index asked_index;       /* the newest base must include this index */
+    raft_index asked_index;       /* a requested base must include this index */
+    raft_index renew_index;       /* an older base must be replaced, also in a later term */
     uint64_t unprotected_from_ms; /* since when new segments have lacked a base; 0: they have one */
     uint64_t clock_error_ms;      /* a clock error still to be noted in the archive; 0: none */
     bool is_store_clock_noted;    /* clock skew to the store was noted since the newest base */
