@@ -1,7 +1,7 @@
 /* The state hashes that members send each other once a second. They have their own note, because
  * older versions would take bytes at the end of a digest for its optional backup fields.
  *
- * The note has a u8 count, and a u64 index and a u64 hash for each. A later version only appends. */
+ * The note has a u8 count, and a u64 index and a u64 hash for each. Later versions only append. */
 #include "peers/internal.h"
 
 #include "os/clock.h"

@@ -57,7 +57,7 @@ uint64_t cli_pool_dialed_at_ms(const struct cli_pool *pool);
 /* The route that cli_pool_connect() has last reported on. At first, its address is empty. */
 const struct cli_route *cli_pool_route(const struct cli_pool *pool);
 
-/* How the attempt on cli_pool_client() has ended. Only CLI_ANOTHER_SERVER (retry.h) is a failure. */
+/* How the attempt on cli_pool_client() ended. Only CLI_ANOTHER_SERVER (retry.h) is a failure. */
 void cli_pool_succeed(struct cli_pool *pool);
 void cli_pool_fail(struct cli_pool *pool);
 

@@ -6,7 +6,7 @@
 /* A record may take this many times its size in pages. */
 #define PAGE_FACTOR 2
 
-/* A restore allocates space for a whole transaction, so it can fail before it has read that much. */
+/* A restore allocates space for a whole transaction, so it can fail before it has read as much. */
 #define READ_BYTES_MIN (8 * MIB)
 
 /* The log and the reserves of the restored node, with default settings. Until the node starts, this
