@@ -1,7 +1,7 @@
 /* status: what each server says of itself. */
 #include "phalanx/client/caller.h"
 #include "phalanx/client/messages.h"
-#include "phalanx/client/retry.h"
+#include "phalanx/client/probe.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/findings_text.h"
 #include "phalanx/output/output.h"
@@ -214,9 +214,7 @@ static enum cli_exit ask_one(const struct cli_invocation *invocation, struct cli
     struct rpc_outcome outcome;
     const char *address = cli_caller_address(caller, index);
     cli_caller_ask(caller, index, attempt_status, &answer, &outcome);
-    struct cli_retry retry = {0};
-    (void)cli_retry_next(&retry, &outcome, address); /* each address is asked once */
-    enum cli_exit end = cli_retry_exit(&retry);
+    enum cli_exit end = cli_probe_exit(&outcome);
     if (end != CLI_EXIT_OK)
         cli_error("status: %s: %s: %s%s", address, rpc_code_name(outcome.code), outcome.detail,
                   cli_failure_hint(&outcome));

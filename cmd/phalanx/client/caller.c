@@ -291,7 +291,8 @@ void cli_caller_ask_member(struct cli_caller *caller, size_t index, uint64_t mem
     cli_caller_ask(caller, index, attempt_relayed, &relayed, ret_outcome);
 }
 
-/* The path of a Unix socket is on the leader's host, which may not be this one. */
+/* Ignores an empty address. The path of a Unix socket is on the leader's host, which may not be
+ * this one. */
 static void prefer_leader(struct cli_caller *caller, const char *address) {
     struct cli_route route = {.index = CLI_ADDRESS_OF_LEADER};
     for (size_t i = 0; i < caller->count; i++)
@@ -335,8 +336,9 @@ static uint64_t attempt_deadline(const struct pursuit *p, bool may_repeat) {
                  p->deadline_ms);
 }
 
-/* Takes `p->outcome` as the result at the address with this index. */
-static enum cli_next record(struct pursuit *p, size_t index) {
+/* Takes `p->outcome` as the result at the address with this index. Returns whether to make
+ * another attempt. */
+static bool record(struct pursuit *p, size_t index) {
     struct cli_caller *caller = p->caller;
     p->asked = index;
     caller->code = p->outcome.code;
@@ -346,9 +348,8 @@ static enum cli_next record(struct pursuit *p, size_t index) {
     /* The last attempts have little time, and their timeout would hide the server's reason. */
     if (caller->failures[index].code == RPC_OK || p->outcome.code != RPC_DEADLINE_EXCEEDED)
         caller->failures[index] = p->outcome;
-    enum cli_next next = cli_retry_next(&p->retry, &p->outcome, caller->addresses[index]);
     caller->was_too_large = caller->expects_too_large && cli_retry_is_too_large(&p->outcome);
-    return caller->was_too_large ? CLI_NEXT_STOP : next;
+    return cli_retry_next(&p->retry, &p->outcome) && !caller->was_too_large;
 }
 
 static void record_timeout(struct pursuit *p) {
@@ -373,8 +374,7 @@ static bool await_connection(struct pursuit *p) {
         if (connection == RPC_CONNECTING)
             return false;
         const struct cli_route *route = cli_pool_route(caller->pool);
-        if (route->index == CLI_ADDRESS_OF_LEADER)
-            memcpy(caller->addresses[route->index], route->address, sizeof route->address);
+        memcpy(caller->addresses[route->index], route->address, sizeof route->address);
         if (connection == RPC_CONNECTED)
             return true;
         (void)record(p, route->index); /* nothing was sent */
@@ -393,15 +393,14 @@ static void pursue(struct pursuit *p, bool may_repeat, cli_attempt *attempt, voi
     for (; await_connection(p); p->sent_count++) {
         ask(caller, cli_pool_client(pool), attempt, context, attempt_deadline(p, may_repeat),
             &p->outcome);
-        enum cli_next next = record(p, cli_pool_route(pool)->index);
+        bool should_retry = record(p, cli_pool_route(pool)->index);
         if (p->retry.end == CLI_EXIT_UNAVAILABLE && !caller->was_too_large)
             cli_pool_fail(pool);
         else
             cli_pool_succeed(pool);
-        if (next == CLI_NEXT_STOP || !(may_repeat || p->outcome.is_not_applied))
+        if (!should_retry || !(may_repeat || p->outcome.is_not_applied))
             return;
-        if (next == CLI_NEXT_LEADER)
-            prefer_leader(caller, p->outcome.leader);
+        prefer_leader(caller, p->outcome.leader);
     }
     record_timeout(p);
 }

@@ -50,6 +50,6 @@ void cli_probe_attempt(void *context, struct rpc_client *client, uint64_t timeou
 
 enum cli_exit cli_probe_exit(const struct rpc_outcome *outcome) {
     struct cli_retry retry = {0};
-    (void)cli_retry_next(&retry, outcome, ""); /* a probe is not repeated */
+    (void)cli_retry_next(&retry, outcome); /* a probe is not repeated */
     return cli_retry_exit(&retry);
 }

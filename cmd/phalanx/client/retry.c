@@ -79,14 +79,10 @@ static void note(struct cli_retry *retry, const struct rpc_outcome *outcome) {
         retry->is_open |= rule->fate == OPEN && retry->is_write && !outcome->is_not_applied;
 }
 
-enum cli_next cli_retry_next(struct cli_retry *retry, const struct rpc_outcome *outcome,
-                             const char *asked) {
+bool cli_retry_next(struct cli_retry *retry, const struct rpc_outcome *outcome) {
     note(retry, outcome);
     bool is_safe = !retry->is_write || retry->has_request_id || !retry->is_open;
-    if (retry->end != CLI_EXIT_UNAVAILABLE || !is_safe)
-        return CLI_NEXT_STOP;
-    bool names_another = outcome->leader[0] != '\0' && strcmp(outcome->leader, asked) != 0;
-    return names_another ? CLI_NEXT_LEADER : CLI_NEXT_SERVER;
+    return retry->end == CLI_EXIT_UNAVAILABLE && is_safe;
 }
 
 enum cli_exit cli_retry_exit(const struct cli_retry *retry) {

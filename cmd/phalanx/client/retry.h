@@ -28,15 +28,9 @@ struct cli_retry {
     enum cli_exit end;   /* by the newest attempt alone */
 };
 
-enum cli_next {
-    CLI_NEXT_STOP,   /* answered, refused for good, or not safe to repeat */
-    CLI_NEXT_LEADER, /* at the server that the answer named */
-    CLI_NEXT_SERVER, /* at the next address given */
-};
-
-/* Record an attempt, and decide what to do next. `asked` is the address it went to. */
-enum cli_next cli_retry_next(struct cli_retry *retry, const struct rpc_outcome *outcome,
-                             const char *asked);
+/* Records an attempt, and returns whether to make another one. False: the request is answered,
+ * refused for good, or not safe to repeat. */
+bool cli_retry_next(struct cli_retry *retry, const struct rpc_outcome *outcome);
 
 /* How the program ends when there is no further attempt. */
 enum cli_exit cli_retry_exit(const struct cli_retry *retry);

@@ -208,6 +208,15 @@ static void without_a_hint_the_next_server_is_asked(void **state) {
     assert_int_equal(times_asked(a), 1);
 }
 
+static void after_a_server_that_names_itself_the_next_one_is_asked(void **state) {
+    (void)state;
+    const struct node *done;
+    refuses_once_and_names(a, a->address);
+    assert_int_equal(put(2, PATIENCE_MS, 0, &done), CLI_EXIT_OK);
+    assert_ptr_equal(done, b);
+    assert_int_equal(times_asked(a), 1);
+}
+
 static void a_hint_leads_only_once_to_a_server_that_cannot_help(void **state) {
     (void)state;
     const struct node *done;
@@ -335,6 +344,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         CASE(a_refused_write_goes_to_the_leader_that_the_refusal_names),
         CASE(without_a_hint_the_next_server_is_asked),
+        CASE(after_a_server_that_names_itself_the_next_one_is_asked),
         CASE(a_hint_leads_only_once_to_a_server_that_cannot_help),
         CASE(every_server_is_asked_before_any_is_asked_again),
         CASE(a_write_whose_fate_is_open_is_not_repeated_without_a_name),

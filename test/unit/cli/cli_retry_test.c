@@ -10,15 +10,13 @@
 
 #include "phalanx/client/retry.h"
 
-#define HERE "here:9000"
-
 static struct rpc_outcome outcome_of(enum rpc_code code, bool is_not_applied) {
     return (struct rpc_outcome){.code = code, .is_not_applied = is_not_applied};
 }
 
-static enum cli_next next(struct cli_retry *retry, enum rpc_code code, bool is_not_applied) {
+static bool next(struct cli_retry *retry, enum rpc_code code, bool is_not_applied) {
     struct rpc_outcome outcome = outcome_of(code, is_not_applied);
-    return cli_retry_next(retry, &outcome, HERE);
+    return cli_retry_next(retry, &outcome);
 }
 
 static const enum rpc_code transient[] = {RPC_UNAVAILABLE, RPC_ABORTED, RPC_DEADLINE_EXCEEDED,
@@ -35,7 +33,7 @@ static void reads_are_repeated_whenever_it_may_help(void **state) {
     (void)state;
     EACH(code, transient) {
         struct cli_retry retry = {0};
-        assert_int_equal(next(&retry, (enum rpc_code)code, false), CLI_NEXT_SERVER);
+        assert_true(next(&retry, (enum rpc_code)code, false));
         assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNAVAILABLE);
     }
 }
@@ -43,9 +41,9 @@ static void reads_are_repeated_whenever_it_may_help(void **state) {
 static void what_is_answered_is_not_repeated(void **state) {
     (void)state;
     struct cli_retry retry = {.is_write = true, .has_request_id = true};
-    assert_int_equal(next(&retry, RPC_OK, false), CLI_NEXT_STOP);
+    assert_false(next(&retry, RPC_OK, false));
     assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_OK);
-    assert_int_equal(next(&retry, RPC_FAILED_PRECONDITION, true), CLI_NEXT_STOP);
+    assert_false(next(&retry, RPC_FAILED_PRECONDITION, true));
     assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_PRECONDITION);
 }
 
@@ -53,7 +51,7 @@ static void what_is_refused_for_good_is_not_repeated(void **state) {
     (void)state;
     EACH(code, final) {
         struct cli_retry retry = {.is_write = true, .has_request_id = true};
-        assert_int_equal(next(&retry, (enum rpc_code)code, false), CLI_NEXT_STOP);
+        assert_false(next(&retry, (enum rpc_code)code, false));
         assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_ERROR);
     }
 }
@@ -62,9 +60,9 @@ static void a_write_without_an_id_is_repeated_only_when_certainly_not_applied(vo
     (void)state;
     EACH(code, transient) {
         struct cli_retry retry = {.is_write = true};
-        assert_int_equal(next(&retry, (enum rpc_code)code, true), CLI_NEXT_SERVER);
+        assert_true(next(&retry, (enum rpc_code)code, true));
         assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNAVAILABLE);
-        assert_int_equal(next(&retry, (enum rpc_code)code, false), CLI_NEXT_STOP);
+        assert_false(next(&retry, (enum rpc_code)code, false));
         assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNKNOWN);
     }
 }
@@ -73,7 +71,7 @@ static void a_write_with_an_id_is_repeated_even_when_its_fate_is_open(void **sta
     (void)state;
     EACH(code, transient) {
         struct cli_retry retry = {.is_write = true, .has_request_id = true};
-        assert_int_equal(next(&retry, (enum rpc_code)code, false), CLI_NEXT_SERVER);
+        assert_true(next(&retry, (enum rpc_code)code, false));
         assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNKNOWN);
     }
 }
@@ -82,9 +80,9 @@ static void a_later_refusal_does_not_settle_an_earlier_attempt(void **state) {
     (void)state;
     struct cli_retry retry = {.is_write = true, .has_request_id = true};
     (void)next(&retry, RPC_DEADLINE_EXCEEDED, false);
-    assert_int_equal(next(&retry, RPC_UNAVAILABLE, true), CLI_NEXT_SERVER);
+    assert_true(next(&retry, RPC_UNAVAILABLE, true));
     assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNKNOWN);
-    assert_int_equal(next(&retry, RPC_UNIMPLEMENTED, false), CLI_NEXT_STOP);
+    assert_false(next(&retry, RPC_UNIMPLEMENTED, false));
     assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNKNOWN);
 }
 
@@ -92,7 +90,7 @@ static void a_later_answer_settles_an_earlier_attempt(void **state) {
     (void)state;
     struct cli_retry retry = {.is_write = true, .has_request_id = true};
     (void)next(&retry, RPC_UNAVAILABLE, false);
-    assert_int_equal(next(&retry, RPC_FAILED_PRECONDITION, true), CLI_NEXT_STOP);
+    assert_false(next(&retry, RPC_FAILED_PRECONDITION, true));
     assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_PRECONDITION);
     (void)next(&retry, RPC_UNAVAILABLE, false);
     (void)next(&retry, RPC_OK, false);
@@ -103,32 +101,23 @@ static void what_broke_in_the_middle_is_not_repeated_and_may_have_been_applied(v
     (void)state;
     EACH(code, broken) {
         struct cli_retry write = {.is_write = true, .has_request_id = true};
-        assert_int_equal(next(&write, (enum rpc_code)code, false), CLI_NEXT_STOP);
+        assert_false(next(&write, (enum rpc_code)code, false));
         assert_int_equal(cli_retry_exit(&write), CLI_EXIT_UNKNOWN);
         struct cli_retry read = {0};
-        assert_int_equal(next(&read, (enum rpc_code)code, false), CLI_NEXT_STOP);
+        assert_false(next(&read, (enum rpc_code)code, false));
         assert_int_equal(cli_retry_exit(&read), CLI_EXIT_ERROR);
     }
     struct cli_retry marked = {.is_write = true};
-    assert_int_equal(next(&marked, RPC_INTERNAL, true), CLI_NEXT_STOP);
+    assert_false(next(&marked, RPC_INTERNAL, true));
     assert_int_equal(cli_retry_exit(&marked), CLI_EXIT_ERROR);
-}
-
-static void the_next_attempt_goes_to_the_leader_that_was_named(void **state) {
-    (void)state;
-    struct cli_retry retry = {.is_write = true, .has_request_id = true};
-    struct rpc_outcome outcome = outcome_of(RPC_UNAVAILABLE, true);
-    snprintf(outcome.leader, sizeof outcome.leader, "there:9000");
-    assert_int_equal(cli_retry_next(&retry, &outcome, HERE), CLI_NEXT_LEADER);
-    assert_int_equal(cli_retry_next(&retry, &outcome, "there:9000"), CLI_NEXT_SERVER);
 }
 
 /* Changes of the cluster are writes without an id that can be refused for want of a node. */
 static void what_names_nobody_is_told_apart(void **state) {
     (void)state;
     struct cli_retry retry = {.is_write = true};
-    assert_int_equal(next(&retry, RPC_UNAVAILABLE, true), CLI_NEXT_SERVER);
-    assert_int_equal(next(&retry, RPC_NOT_FOUND, true), CLI_NEXT_STOP);
+    assert_true(next(&retry, RPC_UNAVAILABLE, true));
+    assert_false(next(&retry, RPC_NOT_FOUND, true));
     assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_NOT_FOUND);
 }
 
@@ -160,10 +149,10 @@ static void any_write_goes_on_after_a_learner_has_refused_it(void **state) {
     const struct rpc_outcome refusal = {RPC_FAILED_PRECONDITION,
                                         .detail = "etcdserver: rpc not supported for learner"};
     struct cli_retry retry = {.is_write = true};
-    assert_int_equal(cli_retry_next(&retry, &refusal, HERE), CLI_NEXT_SERVER);
+    assert_true(cli_retry_next(&retry, &refusal));
     assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNAVAILABLE);
     retry.is_open = true;
-    assert_int_equal(cli_retry_next(&retry, &refusal, HERE), CLI_NEXT_STOP);
+    assert_false(cli_retry_next(&retry, &refusal));
     assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNKNOWN);
 }
 
@@ -177,7 +166,6 @@ int main(void) {
         cmocka_unit_test(a_later_refusal_does_not_settle_an_earlier_attempt),
         cmocka_unit_test(a_later_answer_settles_an_earlier_attempt),
         cmocka_unit_test(what_broke_in_the_middle_is_not_repeated_and_may_have_been_applied),
-        cmocka_unit_test(the_next_attempt_goes_to_the_leader_that_was_named),
         cmocka_unit_test(what_names_nobody_is_told_apart),
         cmocka_unit_test(the_text_tells_errors_with_one_code_apart),
         cmocka_unit_test(any_write_goes_on_after_a_learner_has_refused_it),
