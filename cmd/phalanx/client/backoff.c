@@ -10,10 +10,6 @@
 
 /* Retries stay this frequent for as long as a failover can last, because leases are at stake. */
 #define FAILOVER_RETRY_MS 1000
-#define FAILOVER_MS 8000
-
-/* Three round trips around the world. */
-#define HANDSHAKE_MS 1000
 
 #define COSTLY_MS_MIN 3000
 #define COSTLY_MS_MAX 60000
@@ -29,13 +25,13 @@ uint64_t cli_jitter_ms(uint64_t longest_ms) {
 }
 
 uint64_t cli_backoff_retry_ms(uint64_t outage_ms) {
-    if (outage_ms < FAILOVER_MS)
+    if (outage_ms < CLI_FAILOVER_MS)
         return cli_jitter_ms(least(RETRY_MS_MIN + outage_ms, FAILOVER_RETRY_MS));
-    return cli_jitter_ms(least(FAILOVER_RETRY_MS * outage_ms / FAILOVER_MS, RETRY_MS_MAX));
+    return cli_jitter_ms(least(FAILOVER_RETRY_MS * outage_ms / CLI_FAILOVER_MS, RETRY_MS_MAX));
 }
 
 uint64_t cli_backoff_hanging_ms(uint64_t outage_ms) {
-    return HANDSHAKE_MS + cli_backoff_retry_ms(outage_ms + HANDSHAKE_MS);
+    return CLI_HANDSHAKE_MS + cli_backoff_retry_ms(outage_ms + CLI_HANDSHAKE_MS);
 }
 
 uint64_t cli_backoff_costly_ms(uint64_t outage_ms) {
@@ -48,7 +44,8 @@ bool cli_refusal_stands(const struct cli_refusal *refusal) {
 
 /* The requests of one round of a command are at most a failover apart. */
 bool cli_refusal_note(struct cli_refusal *refusal, int code, uint64_t now_ms) {
-    bool was_over = !cli_refusal_stands(refusal) && now_ms > refusal->served_at_ms + FAILOVER_MS;
+    bool was_over =
+        !cli_refusal_stands(refusal) && now_ms > refusal->served_at_ms + CLI_FAILOVER_MS;
     bool is_new = was_over || code != refusal->code;
     *refusal = (struct cli_refusal){code, .since_ms = is_new ? now_ms : refusal->since_ms};
     return is_new;

@@ -6,6 +6,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* The longest failover. After a longer outage, the cluster may even have been replaced. */
+#define CLI_FAILOVER_MS 10000
+
+/* A dial with TLS: three round trips around the world. */
+#define CLI_HANDSHAKE_MS 1000
+
 /* `bound` is not 0. */
 uint64_t cli_random_below(uint64_t bound);
 

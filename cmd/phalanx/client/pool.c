@@ -16,10 +16,9 @@
 
 /* How long a dial may take before the next route is dialed beside it (RFC 8305). A new command
  * gives the routes of its first name less time, so that a nearby node wins. Running commands
- * reconnect in crowds, so they wait for the three round trips to the most distant node. */
+ * reconnect in crowds, so they wait for a whole CLI_HANDSHAKE_MS. */
 #define STAGGER_MS 500
 #define FIRST_STAGGER_MS 200
-#define CROWD_STAGGER_MS 1000
 
 /* gRPC can wait for only one dial at a time, so the others are polled, less often as time
  * passes. */
@@ -28,9 +27,6 @@
 
 /* At most this long after it has left its first address, a command tries it again. */
 #define RETURN_MS 20000
-
-/* An outage this long is no ordinary election. The cluster may even have been replaced. */
-#define LONG_OUTAGE_MS 10000
 
 enum state { CLOSED, RESOLVING, CONNECTING, CONNECTED, FAILED };
 
@@ -92,7 +88,7 @@ static uint64_t hanging_ms(const struct cli_pool *pool) {
 
 static uint64_t stagger_ms(const struct cli_pool *pool) {
     if (keeps_running(pool) && pool->has_connected)
-        return least(CROWD_STAGGER_MS, pool->timeout_ms / 3);
+        return least(CLI_HANDSHAKE_MS, pool->timeout_ms / 3);
     return least(STAGGER_MS, pool->timeout_ms / 5);
 }
 
@@ -228,15 +224,15 @@ static bool is_of_other_cluster(const struct cli_pool *pool, struct rpc_client *
  * new ID too, so another cluster remains the last resort. */
 static bool check_cluster(struct cli_pool *pool, struct connection *c,
                           struct rpc_outcome *ret_outcome) {
-    if (pool->cluster.id == 0 || outage_ms(pool) >= LONG_OUTAGE_MS || !cli_pool_has_several(pool) ||
-        !is_of_other_cluster(pool, c->client))
+    if (pool->cluster.id == 0 || outage_ms(pool) >= CLI_FAILOVER_MS ||
+        !cli_pool_has_several(pool) || !is_of_other_cluster(pool, c->client))
         return true;
     *ret_outcome =
         (struct rpc_outcome){.code = RPC_UNAVAILABLE,
                              .is_not_applied = true,
                              .detail =
                                  "the server belongs to another cluster, or refuses the user"};
-    disconnect_for(pool, c, LONG_OUTAGE_MS - least(outage_ms(pool), LONG_OUTAGE_MS));
+    disconnect_for(pool, c, CLI_FAILOVER_MS - least(outage_ms(pool), CLI_FAILOVER_MS));
     return false;
 }
 
