@@ -103,18 +103,23 @@ static struct cli_caller *caller_new(const struct cli_flags *flags,
     return caller;
 }
 
-struct cli_caller *cli_caller_new(const struct cli_flags *flags) {
+static struct cli_caller *caller_with_own_credentials(const struct cli_flags *flags,
+                                                      bool uses_cluster_key) {
     struct rpc_credentials *credentials = NULL;
-    return cli_tls_open(flags, true, &credentials) ? caller_new(flags, credentials, true) : NULL;
+    if (!cli_tls_open(flags, uses_cluster_key, &credentials))
+        return NULL;
+    return caller_new(flags, credentials, true);
+}
+
+struct cli_caller *cli_caller_new(const struct cli_flags *flags) {
+    return caller_with_own_credentials(flags, true);
 }
 
 struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
                                          const struct cli_flags *flags) {
-    struct rpc_credentials *credentials = NULL;
     /* The source of an import is another cluster, which does not know this one's key. */
     if (flags->addresses == flags->source)
-        return cli_tls_open(flags, false, &credentials) ? caller_new(flags, credentials, true)
-                                                        : NULL;
+        return caller_with_own_credentials(flags, false);
     struct cli_caller *caller = caller_new(flags, first->credentials, false);
     const struct cli_route *route = cli_pool_route(first->pool);
     if (caller != NULL && strcmp(route->address, caller->addresses[route->index]) == 0)
@@ -211,7 +216,7 @@ void cli_caller_back_off(struct cli_caller *caller) {
     while (cli_caller_is_backing_off(caller));
 }
 
-static uint64_t left_until(uint64_t deadline_ms) {
+uint64_t cli_time_left_ms(uint64_t deadline_ms) {
     uint64_t now = clock_ms();
     return now < deadline_ms ? deadline_ms - now : 1;
 }
@@ -220,9 +225,9 @@ static uint64_t left_until(uint64_t deadline_ms) {
 static void ask(struct cli_caller *caller, struct rpc_client *client, cli_attempt *attempt,
                 void *context, uint64_t deadline_ms, struct rpc_outcome *ret_outcome) {
     for (int attempts = 0; attempts < 2; attempts++) {
-        if (!cli_login_use(&caller->login, client, left_until(deadline_ms), ret_outcome))
+        if (!cli_login_use(&caller->login, client, cli_time_left_ms(deadline_ms), ret_outcome))
             return;
-        attempt(context, client, left_until(deadline_ms), ret_outcome);
+        attempt(context, client, cli_time_left_ms(deadline_ms), ret_outcome);
         if (!cli_login_has_ended(&caller->login, ret_outcome))
             return;
     }
@@ -326,7 +331,7 @@ static uint64_t attempt_deadline(const struct pursuit *p, bool may_repeat) {
         return clock_ms() + caller->timeout_ms / 2;
     if (!cli_pool_has_several(caller->pool))
         return p->deadline_ms;
-    uint64_t half_ms = left_until(p->deadline_ms) / 2;
+    uint64_t half_ms = cli_time_left_ms(p->deadline_ms) / 2;
     if (p->sent_count == 0 && may_repeat && (!p->retry.is_write || p->retry.has_request_id))
         half_ms = least(half_ms, caller->probe_timeout_ms / 2);
     return least(clock_ms() + (half_ms > ATTEMPT_MS_MIN ? half_ms : ATTEMPT_MS_MIN),

@@ -36,6 +36,9 @@ enum cli_exit cli_caller_run(const struct cli_flags *flags, cli_body *body, void
 typedef void cli_attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
                          struct rpc_outcome *ret_outcome);
 
+/* The timeout for a call that must end at `deadline_ms`. It is never 0. */
+uint64_t cli_time_left_ms(uint64_t deadline_ms);
+
 /* Send a KV request. `ret_response` is valid until the next request. On failure a line on stderr,
  * which names `command`, says why, and the exit status is returned. */
 enum cli_exit cli_caller_kv(struct cli_caller *caller, const char *command,

@@ -10,15 +10,10 @@
 /* A server publishes its status this often. */
 #define STATUS_AGE_MS 20
 
-static uint64_t left_ms(uint64_t end_at_ms) {
-    uint64_t now_ms = clock_ms();
-    return now_ms < end_at_ms ? end_at_ms - now_ms : 1;
-}
-
 static bool ask_status(struct cli_probe *probe, struct rpc_client *client, uint64_t end_at_ms,
                        struct rpc_outcome *ret_outcome) {
     char version[NAME_BYTES_MAX];
-    rpc_client_status(client, left_ms(end_at_ms), &probe->status, version, sizeof version,
+    rpc_client_status(client, cli_time_left_ms(end_at_ms), &probe->status, version, sizeof version,
                       ret_outcome);
     probe->has_status |= ret_outcome->code == RPC_OK;
     return ret_outcome->code == RPC_OK;
@@ -34,9 +29,9 @@ void cli_probe_attempt(void *context, struct rpc_client *client, uint64_t timeou
     uint64_t end_at_ms = clock_ms() + timeout_ms;
     if (!ask_status(probe, client, end_at_ms, ret_outcome) || probe->is_status_only)
         return;
-    rpc_client_kv(client, &scan, left_ms(end_at_ms), &response, ret_outcome);
+    rpc_client_kv(client, &scan, cli_time_left_ms(end_at_ms), &response, ret_outcome);
     while (ret_outcome->code == RPC_OK && probe->status.revision < response.revision) {
-        if (left_ms(end_at_ms) <= STATUS_AGE_MS) {
+        if (cli_time_left_ms(end_at_ms) <= STATUS_AGE_MS) {
             ret_outcome->code = RPC_UNAVAILABLE;
             snprintf(ret_outcome->detail, sizeof ret_outcome->detail,
                      "it is at revision %" PRId64 " of %" PRId64, probe->status.revision,
