@@ -1,6 +1,7 @@
 #include "phalanx/flags.h"
 
 #include "backup/times.h"
+#include "base/timespan.h"
 #include "os/clock.h"
 
 #include <ctype.h>
@@ -49,38 +50,30 @@ static bool parse_bool(const char *text, bool *ret_value) {
     return true;
 }
 
-/* Milliseconds of "5s", "1.5h", "200ms"; without a unit `usual_ms` counts. Negative: it is no such
- * text. */
-static double parse_ms(const char *text, double usual_ms) {
-    const struct {
-        const char *name;
-        double ms;
-    } units[] = {{"", usual_ms}, {"ms", 1},      {"s", 1000},
-                 {"m", 60000},   {"h", 3600000}, {"d", 86400000}};
-    size_t digits = strspn(text, "0123456789.");
-    char *end = NULL;
-    double amount = strtod(text, &end);
-    if (digits == 0 || end != text + digits)
-        return -1;
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++)
-        if (strcmp(end, units[i].name) == 0)
-            return amount * units[i].ms;
-    return -1;
+/* A duration up to the longest TTL. A plain number counts as seconds. */
+static bool parse_duration_or_seconds(const char *text, uint64_t *ret_ns) {
+    char *with_unit = NULL;
+    bool is_number = text[strspn(text, "0123456789.")] == '\0';
+    CHECK(asprintf(&with_unit, "%s%s", text, is_number ? "s" : "") >= 0);
+    bool is_valid = timespan_parse(with_unit, TIMESPAN_EXTENDED, ret_ns);
+    free(with_unit);
+    return is_valid && *ret_ns <= TTL_S_MAX * TIMESPAN_SECOND_NS;
 }
 
-static bool parse_duration(const char *text, uint64_t *ret_ms) {
-    double ms = parse_ms(text, 0);
-    if (ms < 1 || ms > TIMEOUT_MS_MAX)
+static bool parse_timeout(const char *text, uint64_t *ret_ms) {
+    uint64_t ns = 0;
+    if (!timespan_parse(text, TIMESPAN_EXTENDED, &ns) || ns < TIMESPAN_MILLISECOND_NS ||
+        ns > TIMEOUT_MS_MAX * TIMESPAN_MILLISECOND_NS)
         return false;
-    *ret_ms = (uint64_t)ms;
+    *ret_ms = ns / TIMESPAN_MILLISECOND_NS;
     return true;
 }
 
 bool cli_parse_ttl(const char *text, int64_t *ret_ttl_s) {
-    double seconds = parse_ms(text, 1000) / 1000;
-    if (seconds <= 0 || seconds > TTL_S_MAX)
+    uint64_t ns = 0;
+    if (!parse_duration_or_seconds(text, &ns) || ns == 0)
         return false;
-    *ret_ttl_s = (int64_t)seconds + ((double)(int64_t)seconds < seconds);
+    *ret_ttl_s = (int64_t)((ns + TIMESPAN_SECOND_NS - 1) / TIMESPAN_SECOND_NS);
     return true;
 }
 
@@ -113,7 +106,7 @@ static const char *set_output(struct cli_flags *flags, const char *text) {
 }
 
 static const char *set_timeout(struct cli_flags *flags, const char *text) {
-    return parse_duration(text, &flags->timeout_ms) ? NULL : "1ms to 10m, such as 5s";
+    return parse_timeout(text, &flags->timeout_ms) ? NULL : "1ms to 10m, such as 5s";
 }
 
 static const char *set_consistency(struct cli_flags *flags, const char *text) {
@@ -158,10 +151,10 @@ static const char *set_ttl(struct cli_flags *flags, const char *text) {
 }
 
 static const char *take_time_or_zero(const char *text, uint64_t *ret_ms) {
-    double ms = parse_ms(text, 1000);
-    if (ms < 0 || ms / 1000 > TTL_S_MAX)
+    uint64_t ns = 0;
+    if (!parse_duration_or_seconds(text, &ns))
         return "a time such as 30s or 5m, or 0";
-    *ret_ms = (uint64_t)ms;
+    *ret_ms = ns / TIMESPAN_MILLISECOND_NS;
     return NULL;
 }
 

@@ -1,56 +1,11 @@
 #include "backup/times.h"
 
+#include "base/timespan.h"
+
 #include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
-
-#define DURATION_MS_MAX 1e13 /* three centuries */
-
-/* 0: no unit. */
-static double take_unit_ms(const char **text) {
-    static const struct {
-        const char *names;
-        double ms;
-    } units[] = {{" ms ", 1},
-                 {" s sec second seconds ", 1e3},
-                 {" m min minute minutes ", 60e3},
-                 {" h hour hours ", 3600e3},
-                 {" d day days ", 86400e3},
-                 {" w week weeks ", 604800e3}};
-    char word[16];
-    size_t len = strspn(*text, "abcdefghijklmnopqrstuvwxyz");
-    if (snprintf(word, sizeof word, " %.*s ", (int)len, *text) >= (int)sizeof word)
-        return 0;
-    *text += len;
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        if (strstr(units[i].names, word))
-            return units[i].ms;
-    return 0;
-}
-
-static bool parse_duration_before(const char *text, const char *suffix, uint64_t *ret_ms) {
-    double ms = 0;
-    do {
-        char *end;
-        double amount = strtod(text, &end);
-        if (end == text || end != text + strspn(text, "0123456789."))
-            return false;
-        text = end + strspn(end, " ");
-        double unit_ms = take_unit_ms(&text);
-        ms += amount * unit_ms;
-        if ((unit_ms < 1 && (amount > 0 || *end)) || ms > DURATION_MS_MAX)
-            return false;
-        text += strspn(text, " ");
-    } while (strcmp(text, suffix) != 0);
-    *ret_ms = (uint64_t)ms;
-    return true;
-}
-
-bool backup_parse_duration(const char *text, uint64_t *ret_ms) {
-    return parse_duration_before(text, "", ret_ms);
-}
 
 static int take_fraction_ms(const char **text) {
     int ms = 0;
@@ -78,9 +33,10 @@ static bool parse_rfc_3339(const char *text, uint64_t *ret_at_ms) {
 }
 
 bool backup_parse_time(const char *text, uint64_t now_ms, uint64_t *ret_at_ms) {
-    uint64_t ago_ms = 0;
-    if (strcmp(text, "now") != 0 && !parse_duration_before(text, "ago", &ago_ms))
+    uint64_t ago_ns = 0;
+    if (strcmp(text, "now") != 0 && !timespan_parse_before(text, "ago", TIMESPAN_EXTENDED, &ago_ns))
         return parse_rfc_3339(text, ret_at_ms);
+    uint64_t ago_ms = ago_ns / TIMESPAN_MILLISECOND_NS;
     if (ago_ms >= now_ms)
         return false;
     *ret_at_ms = now_ms - ago_ms;

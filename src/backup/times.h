@@ -1,12 +1,9 @@
-/* Durations and moments, as operators write them. */
+/* Moments, as operators write them. */
 #ifndef PHALANX_BACKUP_TIMES_H
 #define PHALANX_BACKUP_TIMES_H
 
 #include <stdbool.h>
 #include <stdint.h>
-
-/* "0", "90s", "1h30m", "7d" or "2 weeks". */
-bool backup_parse_duration(const char *text, uint64_t *ret_ms);
 
 /* RFC 3339, "now", or a duration and "ago". Moments are milliseconds since 1970, above 0. */
 bool backup_parse_time(const char *text, uint64_t now_ms, uint64_t *ret_at_ms);

@@ -1,6 +1,7 @@
 /* Any text as a short value: a duration, a time, a key, an address, URLs or a query string. */
 #include "backup/times.h"
 #include "base/ip.h"
+#include "base/timespan.h"
 #include "base/url.h"
 #include "fuzz/input.h"
 #include "gateway/fields.h"
@@ -8,10 +9,16 @@
 
 #define NOW_MS UINT64_C(1800000000000)
 
+static void read_duration(const char *text) {
+    uint64_t go_ns = 0, ns = 0;
+    bool is_valid = timespan_parse(text, TIMESPAN_EXTENDED, &ns);
+    if (timespan_parse(text, TIMESPAN_GO, &go_ns))
+        CHECK(is_valid && ns == go_ns);
+}
+
 static void read_time(const char *text) {
     char printed[BACKUP_TIME_BYTES];
     uint64_t ms;
-    (void)backup_parse_duration(text, &ms);
     if (backup_parse_time(text, NOW_MS, &ms))
         CHECK(ms > 0 && backup_print_time(printed, ms)[0] != '\0');
 }
@@ -49,6 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     struct cluster_key key;
     enum status status = cluster_key_parse(text, &key);
     CHECK(status == STATUS_OK || status == STATUS_INVALID);
+    read_duration(text);
     read_time(text);
     read_ip(text);
     read_urls(text);

@@ -1,9 +1,7 @@
 #include "server/settings/backup.h"
 
-#include "backup/times.h"
+#include "base/timespan.h"
 #include "server/settings/service.h"
-
-#define RETENTION_MS_MIN 1000
 
 struct backup_location settings_backup_location(const struct settings *s) {
     return (struct backup_location){.url = s->backup_url,
@@ -14,9 +12,9 @@ struct backup_location settings_backup_location(const struct settings *s) {
 }
 
 static uint64_t duration_ms(const char *text) {
-    uint64_t ms;
-    CHECK(backup_parse_duration(text, &ms));
-    return ms;
+    uint64_t ns;
+    CHECK(timespan_parse(text, TIMESPAN_EXTENDED, &ns));
+    return ns / TIMESPAN_MILLISECOND_NS;
 }
 
 struct backup_uploader_config settings_backup_uploader(const struct settings *s) {
@@ -28,8 +26,8 @@ struct backup_uploader_config settings_backup_uploader(const struct settings *s)
 }
 
 bool settings__is_retention(const char *text) {
-    uint64_t ms;
-    return backup_parse_duration(text, &ms) && (ms == 0 || ms >= RETENTION_MS_MIN);
+    uint64_t ns;
+    return timespan_parse(text, TIMESPAN_EXTENDED, &ns) && (ns == 0 || ns >= TIMESPAN_SECOND_NS);
 }
 
 enum status settings__check_backup(const struct settings *s, bool tries_store,

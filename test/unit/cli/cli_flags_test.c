@@ -130,10 +130,33 @@ static void times_need_a_unit_and_stay_in_range(void **state) {
     assert_true(PARSE(&p, "-timeout", "10m"));
     assert_int_equal(p.flags.timeout_ms, 600000);
     assert_true(PARSE(&p, "-timeout", "1ms"));
-    const char *const wrong[] = {"5", "0s", "0.5ms", "11m",  "-1s", "1.2.3s",
-                                 "s", "",   "1 s",   "5sec", ".s"};
+    const char *const wrong[] = {"5", "0s", "0.5ms", "11m",   "-1s",  "1.2.3s",
+                                 "s", "",   "1m30",  "10m1s", "5sek", ".s"};
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
         assert_false(PARSE(&p, "-timeout", wrong[i]));
+}
+
+static void every_duration_may_have_several_units(void **state) {
+    (void)state;
+    struct parsed p;
+    assert_true(
+        PARSE(&p, "-timeout", "1m30s", "-ttl", "1h30m", "-wait", "2 min", "-exec-timeout", "1m0s"));
+    assert_int_equal(p.flags.timeout_ms, 90000);
+    assert_int_equal(p.flags.ttl_s, 5400);
+    assert_int_equal(p.flags.wait_ms, 120000);
+    assert_int_equal(p.flags.exec_timeout_ms, 60000);
+}
+
+static void only_a_plain_number_counts_as_seconds(void **state) {
+    (void)state;
+    struct parsed p;
+    assert_true(PARSE(&p, "-ttl", "1.5", "-wait", "1.5"));
+    assert_int_equal(p.flags.ttl_s, 2);
+    assert_int_equal(p.flags.wait_ms, 1500);
+    assert_true(PARSE(&p, "-ttl", "9000000000", "-wait", "0"));
+    const char *const wrong[] = {"1h30", "0", "", "9000000001"};
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
+        assert_false(PARSE(&p, "-ttl", wrong[i]));
 }
 
 static void numbers_are_whole_and_not_negative(void **state) {
@@ -253,6 +276,8 @@ int main(void) {
         cmocka_unit_test(the_command_decides_what_a_flag_means),
         cmocka_unit_test(each_flag_of_a_command_has_help_and_a_unique_name),
         cmocka_unit_test(times_need_a_unit_and_stay_in_range),
+        cmocka_unit_test(every_duration_may_have_several_units),
+        cmocka_unit_test(only_a_plain_number_counts_as_seconds),
         cmocka_unit_test(numbers_are_whole_and_not_negative),
         cmocka_unit_test(a_request_id_is_two_numbers_from_one),
         cmocka_unit_test(choices_are_exactly_those),

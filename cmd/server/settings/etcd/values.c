@@ -1,4 +1,5 @@
 /* Numbers, booleans and durations as Go's flags and YAML write them. */
+#include "base/timespan.h"
 #include "server/settings/etcd/internal.h"
 
 #include <errno.h>
@@ -32,37 +33,11 @@ bool etcd__parse_number(const char *text, int64_t *ret_number) {
     return true;
 }
 
-/* Consumes a unit and returns it in nanoseconds. 0: the text does not begin with a unit. */
-static double take_unit(const char **text) {
-    static const struct {
-        const char *name;
-        double ns;
-    } units[] = {{"ns", 1},  {"us", 1e3}, {"µs", 1e3},  {"ms", 1e6},
-                 {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}};
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        size_t len = strlen(units[i].name);
-        if (strncmp(*text, units[i].name, len) == 0) {
-            *text += len;
-            return units[i].ns;
-        }
-    }
-    return 0;
-}
-
 bool etcd__parse_duration(const char *text, int64_t *ret_ns) {
-    double total_ns = 0;
-    do {
-        char *end = NULL;
-        double count = strtod(text, &end);
-        if (end == text || end != text + strspn(text, "0123456789."))
-            return false;
-        text = end;
-        double unit_ns = take_unit(&text);
-        total_ns += count * unit_ns;
-        if (unit_ns < 1 || total_ns > CONVERTIBLE_MAX)
-            return false;
-    } while (*text != '\0');
-    *ret_ns = (int64_t)total_ns;
+    uint64_t ns = 0;
+    if (!timespan_parse(text, TIMESPAN_GO, &ns) || ns > (uint64_t)CONVERTIBLE_MAX)
+        return false;
+    *ret_ns = (int64_t)ns;
     return true;
 }
 
