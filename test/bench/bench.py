@@ -23,6 +23,7 @@ import kubernetes_table
 import large_state
 import million
 import mirror_cost
+import one_command
 import paired
 import side_by_side
 import throughput
@@ -85,7 +86,7 @@ def main():
     keys = number("BENCH_KEYS", 100000)
     parts = os.environ.get("BENCH_PARTS", "ratios etcd go-client cores bulk consensus throughput footprint cluster "
                                           "backup large neighbors grpc-io pipeline value-cost distant across-members "
-                                          "fleet").split()
+                                          "cli fleet").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -100,6 +101,8 @@ def main():
         if "across-members" in parts:
             across_members.measure(programs, results, rounds=number("BENCH_PAIRS", 8),
                                    seconds=number("BENCH_SECONDS", 3.0))
+        if "cli" in parts:
+            one_command.measure(programs, results)
         if "distant" in parts:
             distant_clients.measure(programs, results)
         if "cores" in parts:

@@ -2,8 +2,9 @@
 """Three nodes with live data at 75 % of their quota take random overwrites. No put or health probe may fail.
 The control is a shorter run of the same load without a quota.
 
-    QUOTA_MB=32 QUOTA_VALUES="100 900 4000" QUOTA_TIMES=20 test/bench/near_quota.py
+    QUOTA_ROWS="4:100 32:4000" QUOTA_TIMES=20 test/bench/near_quota.py
 
+A row is the quota in MiB and the size of a value in bytes.
 Disk writes are the bytes of the servers' write calls to files, as /proc/PID/io counts them in `wchar`.
 """
 
@@ -17,9 +18,9 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integratio
 from support import expect, main, test
 from support.cluster import STEADY
 from support.overwrites import copies, flushed_status, load, overwrite
+from table import Table, amount
 
-QUOTA_MB = int(os.environ.get("QUOTA_MB", "32"))
-VALUE_BYTES = [int(size) for size in os.environ.get("QUOTA_VALUES", "100 900 4000").split()]
+ROWS = os.environ.get("QUOTA_ROWS", "4:100 8:900 32:4000 512:16000").split()
 TIMES = float(os.environ.get("QUOTA_TIMES", "20"))
 LIVE_SHARE = 0.75
 CONTROL_PUTS_MAX = 100_000
@@ -38,6 +39,7 @@ def written_bytes(node):
 
 
 def measure(story, keys, value_bytes, count, **settings):
+    """Returns the slowest put in seconds, and one node's defragmentations and KB of disk writes per put."""
     cluster = story.cluster(3, **STEADY, **settings)
     nodes = list(cluster)
     for node in nodes:  # without the proxy of the tests, which would limit the throughput
@@ -56,15 +58,22 @@ def measure(story, keys, value_bytes, count, **settings):
           f"bytes written per put and node, defragmentations {list(map(copies, nodes))}", flush=True)
     for node in nodes:
         node.kill()
+    return report["max_us"] / 1e6, max(map(copies, nodes)), written / 1000
 
 
 @test
 def overwrites_near_the_quota(story):
-    for value_bytes in VALUE_BYTES:
-        keys = int((QUOTA_MB << 20) * LIVE_SHARE / bytes_per_key(story, value_bytes))
-        count = int(TIMES * (QUOTA_MB << 20) / value_bytes)
-        measure(story, keys, value_bytes, count, STATE_MAX_MB=QUOTA_MB)
-        measure(story, keys, value_bytes, min(count, CONTROL_PUTS_MAX))
+    table = Table("quota (MB)", "value (bytes)", "slowest put (s)", "defragmentations", "disk writes per put (KB)",
+                  "the same without a quota")
+    for row in ROWS:
+        quota_mb, value_bytes = map(int, row.split(":"))
+        keys = int((quota_mb << 20) * LIVE_SHARE / bytes_per_key(story, value_bytes))
+        count = int(TIMES * (quota_mb << 20) / value_bytes)
+        slowest_s, defragmentations, written_kb = measure(story, keys, value_bytes, count, STATE_MAX_MB=quota_mb)
+        *_, control_kb = measure(story, keys, value_bytes, min(count, CONTROL_PUTS_MAX))
+        table.add(quota_mb, f"{value_bytes:,}", amount(slowest_s), defragmentations, amount(written_kb),
+                  amount(control_kb))
+    table.publish()
 
 
 if __name__ == "__main__":
