@@ -4,7 +4,7 @@ import time
 
 from support import expect, main, membership, test
 from support.background import Background, connections_of, servers_of
-from support.cluster import STEADY
+from support.cluster import STEADY, reserve_port
 from support.etcd_member import Member, bootstrap
 from support.keyed import launch, wait_until_ready
 from support.mirrors import wait_for_files
@@ -109,7 +109,7 @@ def a_failover_continues_with_the_next_address(story):
 
 
 def register_across_a_replacement(story, other_address):
-    old = story.server().start()
+    old = story.server(GRPC_ADDR=f"127.0.0.1:{reserve_port(story)}").start()
     sh = Shell(old.address)
     Background(story, f"{old.address},{other_address}", "register", "web", "a", *JOB)
     wait_until(lambda: sh.ok("scan", "web"), 60, "the registration")

@@ -71,15 +71,15 @@ static enum status take_change(void *context, struct rpc_call *call,
 
 static void node_start(struct node *node) {
     *node = (struct node){.lock = PTHREAD_MUTEX_INITIALIZER};
+    snprintf(node->address, sizeof node->address, "127.0.0.1:%d", listener_reserve_port());
     struct rpc_server_config config = {
-        .listeners = {{.address = "127.0.0.1:0", .services = rpc_all_services}},
+        .listeners = {{.address = node->address, .services = rpc_all_services}},
         .threads = 1,
         .handlers = {.context = node,
                      .on_request = take_request,
                      .members = {.context = node, .on_change = take_change}}};
     assert_int_equal(rpc_server_new(&config, &node->server), STATUS_OK);
     rpc_server_start(node->server);
-    snprintf(node->address, sizeof node->address, "127.0.0.1:%d", rpc_server_port(node->server));
 }
 
 /* Nobody listens at its address any more. */

@@ -14,6 +14,7 @@
 #include "rpc/server/server.h"
 #include "rpc/services.h"
 #include "runtime/callback.h"
+#include "support/listener.h"
 #include "support/log_fixture.h"
 #include "support/peer.h"
 
@@ -129,14 +130,14 @@ static void on_pause(void *context) {
 }
 
 static void start_server(struct node *n) {
+    snprintf(n->address, sizeof n->address, "127.0.0.1:%d", listener_reserve_port());
     struct rpc_server_config config = {
-        .listeners = {{.address = "127.0.0.1:0", .services = rpc_all_services}},
+        .listeners = {{.address = n->address, .services = rpc_all_services}},
         .threads = 1,
         .message_user_bytes = peers_message_bytes(),
         .handlers = {.context = n, .on_pause = on_pause, .links = peers_link_handlers(n->peers)},
     };
     assert_int_equal(rpc_server_new(&config, &n->server), STATUS_OK);
-    snprintf(n->address, sizeof n->address, "127.0.0.1:%d", rpc_server_port(n->server));
     rpc_server_start(n->server);
     peers_start(n->peers, n->server);
 }

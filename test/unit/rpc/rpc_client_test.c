@@ -95,9 +95,9 @@ struct fixture {
     char address[64];
 };
 
-static void serve(struct fixture *f, const char *address) {
+static void serve(struct fixture *f) {
     struct rpc_server_config config = {
-        .listeners = {{.address = address, .services = rpc_all_services}},
+        .listeners = {{.address = f->address, .services = rpc_all_services}},
         .threads = 1,
         .handlers = {.on_request = on_request,
                      .snapshots.on_save = hand_over_snapshot,
@@ -105,13 +105,13 @@ static void serve(struct fixture *f, const char *address) {
     };
     assert_int_equal(rpc_server_new(&config, &f->server), STATUS_OK);
     rpc_server_start(f->server);
-    snprintf(f->address, sizeof f->address, "127.0.0.1:%d", rpc_server_port(f->server));
 }
 
 static int set_up(void **state) {
     static struct fixture f;
     follow(STATUS_OK, false, fine);
-    serve(&f, "127.0.0.1:0");
+    snprintf(f.address, sizeof f.address, "127.0.0.1:%d", listener_reserve_port());
+    serve(&f);
     assert_int_equal(rpc_client_new(f.address, &f.client), STATUS_OK);
     *state = &f;
     return 0;
@@ -215,8 +215,6 @@ static void without_a_connection_nothing_was_applied(void **state) {
 static void a_connection_that_failed_comes_about_while_somebody_waits(void **state) {
     struct fixture *f = *state;
     struct kv_response response;
-    char address[sizeof f->address];
-    snprintf(address, sizeof address, "%s", f->address);
     rpc_server_drain(f->server);
     rpc_server_free(f->server);
     f->server = NULL;
@@ -225,7 +223,7 @@ static void a_connection_that_failed_comes_about_while_somebody_waits(void **sta
     assert_int_equal(rpc_client_await(f->client, 60000, &outcome), RPC_DISCONNECTED);
     assert_true(outcome.is_not_applied);
     assert_false(rpc_client_is_still_connected(f->client));
-    serve(f, address);
+    serve(f);
     for (int i = 0; i < 6000 && rpc_client_await(f->client, 10, &outcome) != RPC_CONNECTED; i++)
         usleep(10000);
     assert_true(rpc_client_is_still_connected(f->client));

@@ -11,6 +11,7 @@
 #include "rpc/client/client.h"
 #include "rpc/server/server.h"
 #include "rpc/services.h"
+#include "support/listener.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -191,7 +192,9 @@ static struct rpc_server *follows;
 static struct rpc_client *client; /* of the follower */
 
 static struct rpc_server *server_new(struct rpc_handlers handlers) {
-    struct rpc_server_config config = {.listeners = {{.address = "127.0.0.1:0",
+    char address[64];
+    snprintf(address, sizeof address, "127.0.0.1:%d", listener_reserve_port());
+    struct rpc_server_config config = {.listeners = {{.address = address,
                                                       .services = rpc_all_services}},
                                        .threads = 1,
                                        .handlers = handlers};

@@ -2,6 +2,7 @@
 
 #include "rpc/server/server.h"
 #include "rpc/services.h"
+#include "support/listener.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -130,7 +131,8 @@ void peer_start(struct peer *peer, raft_id id, int port, bool has_links) {
     *peer = (struct peer){.id = id, .says_hello = true};
     pthread_mutex_init(&peer->lock, NULL);
     pthread_cond_init(&peer->changed, NULL);
-    snprintf(peer->address, sizeof peer->address, "127.0.0.1:%d", port);
+    snprintf(peer->address, sizeof peer->address, "127.0.0.1:%d",
+             port != 0 ? port : listener_reserve_port());
     struct rpc_server_config config = {
         .listeners = {{.address = peer->address, .services = rpc_all_services}},
         .threads = 2,
@@ -150,7 +152,6 @@ void peer_start(struct peer *peer, raft_id id, int port, bool has_links) {
     assert_int_equal(rpc_server_new(&config, &peer->server), STATUS_OK);
     rpc_server_start(peer->server);
     peer->port = rpc_server_port(peer->server);
-    snprintf(peer->address, sizeof peer->address, "127.0.0.1:%d", peer->port);
 }
 
 void peer_stop(struct peer *peer) {
