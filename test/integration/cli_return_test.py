@@ -4,6 +4,7 @@ import time
 
 from support import expect, main, membership, test
 from support.background import Background, connections_of, servers_of
+from support.balancer import Balancer
 from support.cluster import STEADY, reserve_port
 from support.etcd_member import Member, bootstrap
 from support.keyed import launch, wait_until_ready
@@ -106,6 +107,22 @@ def a_failover_continues_with_the_next_address(story):
     wait_for_files(story.directory / "out", {"a": "after"})
     watch.wait_for("after")
     expect(sh.ok("get", "web") == b"a" and other.ok("scan", "") == b"", service.output())
+
+
+@test
+def an_import_does_not_continue_in_another_cluster(story):
+    server, stranger = story.server().start(), story.server().start()
+    sh, slow_link = Shell(server.address), Balancer(story, server.address, pause_s=0.05)
+    (story.directory / "keys").write_text("".join(f"k{number}\t{100_000 * 'v'}\n" for number in range(100)))
+    stranger.pause()  # a new command takes whichever server connects first
+    importing = Background(story, f"{slow_link.address},{stranger.address},{server.address}", "import", "keys")
+    wait_until(lambda: sh.ok("scan", "k5", "-keys-only"), 60, "that some batches are acknowledged")
+    stranger.resume()
+    expect(Shell(stranger.address).ok("scan", "") == b"")
+    slow_link.unplug(hanging_count=100)
+    expect(importing.wait(120) == 0, importing.output())
+    expect(len(sh.ok("scan", "", "-keys-only").split()) == 100, "keys are missing")
+    expect(Shell(stranger.address).ok("scan", "", "-keys-only") == b"")
 
 
 def register_across_a_replacement(story, other_address):

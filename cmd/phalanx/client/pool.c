@@ -205,8 +205,7 @@ static bool advance(struct cli_pool *pool, struct connection *c, uint64_t wait_m
 /* ---- Staying in the cluster ------------------------------------------------------------------ */
 
 void cli_pool_set_cluster(struct cli_pool *pool, struct cli_cluster cluster) {
-    if (keeps_running(pool))
-        pool->cluster = cluster;
+    pool->cluster = cluster;
 }
 
 /* A reinstalled host that has started alone is healthy, but lacks the keys and leases. It has
