@@ -24,12 +24,20 @@ struct findings_rule {
     const char *section;
     const char *figure;
     void (*look)(struct findings_look *look); /* calls findings__find() */
-    const char *advice;                       /* the first step for an operator */
 };
 
 /* The worst first, of each severity. */
 extern const struct findings_rule findings__rules[];
 extern const size_t findings__rule_count;
+
+/* What an operator should do about each alert. */
+struct findings_advice {
+    const char *name;
+    const char *text;
+};
+
+extern const struct findings_advice findings__advice[];
+extern const size_t findings__advice_count;
 
 /* One rule at work. */
 struct findings_look {

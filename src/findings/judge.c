@@ -115,11 +115,12 @@ static size_t rank_of(const struct node_finding *finding) {
 }
 
 const char *findings_advice(const struct node_finding *finding) {
-    static const struct node_finding quota = {.name = "PhalanxQuota"};
     bool is_quota = strcmp(finding->figure, NODE_QUOTA_FIGURE) == 0; /* PhalanxDiskFull too */
-    size_t rank = rank_of(is_quota ? &quota : finding);
-    return rank < findings__rule_count ? findings__rules[rank].advice
-                                       : "see this alert in docs/monitoring.md";
+    const char *name = is_quota ? "PhalanxQuota" : finding->name;
+    for (size_t i = 0; i < findings__advice_count; i++)
+        if (strcmp(findings__advice[i].name, name) == 0)
+            return findings__advice[i].text;
+    return "see this alert in docs/runbook.md";
 }
 
 static bool is_worse(const struct node_finding *a, const struct node_finding *b) {

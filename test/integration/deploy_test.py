@@ -191,8 +191,8 @@ def alerts_ask_for_what_is_measured_and_are_explained(story):
     alerts = text("deploy/alerts.yaml")
     names = set(re.findall(r"(?m)^ +- alert: (\w+)$", alerts))
     expect(len(names) >= 5, names)
-    guide = text("docs/monitoring.md")
-    explained = set(re.findall(r"(?m)^\| `(Phalanx\w+)` \|", guide))
+    guide = text("docs/runbook.md")
+    explained = set(re.findall(r"(?m)^## (Phalanx\w+)$", guide))
     expect(explained == names, explained ^ names)
     metrics = story.server().start().http("/metrics")[1]
     measured = set(re.findall(r"(?m)^(?:# TYPE )?(phalanx_\w+)", metrics))
