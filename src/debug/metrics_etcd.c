@@ -29,18 +29,20 @@ static void put_server(struct text_writer *w, const struct debug_view *view) {
 static void put_identity(struct text_writer *w, const struct debug_view *view) {
     char id[17];
     snprintf(id, sizeof id, "%" PRIx64, view->status.member_id);
-    debug__head(w, "etcd_server_id", "gauge", "Always 1; the label is this member's ID.");
+    debug__head(w, "etcd_server_id", "gauge",
+                "Always 1; the label `server_id` is this member's ID.");
     debug__sample(w, "etcd_server_id", "server_id", id, 1);
     debug__head(w, "etcd_server_version", "gauge",
-                "Always 1; the label is the version of etcd's API.");
+                "Always 1; the label `server_version` is the version of etcd's API.");
     if (view->report.etcd_version != NULL)
         debug__sample(w, "etcd_server_version", "server_version", view->report.etcd_version, 1);
 }
 
 static void put_cluster_version(struct text_writer *w, const char *version) {
     char minor[VERSION_BYTES_MAX];
-    debug__head(w, "etcd_cluster_version", "gauge",
-                "Always 1; the label is the API's minor version.");
+    debug__head(
+        w, "etcd_cluster_version", "gauge",
+        "Always 1; the label `cluster_version` is the major and minor version of etcd's API.");
     if (version == NULL)
         return;
     snprintf(minor, sizeof minor, "%.*s", (int)(strrchr(version, '.') - version), version);
@@ -60,8 +62,10 @@ static void put_disk(struct text_writer *w, const struct debug_view *view) {
 }
 
 static void put_operations(struct text_writer *w, const struct node_status *s) {
-    debug__counter(w, "etcd_mvcc_range_total", "Reads of keys on this node.",
-                   s->key_reads_total + s->applied_ranges_total);
+    debug__counter(
+        w, "etcd_mvcc_range_total",
+        "Read requests for keys on this node, and the compares and ranges of applied transactions.",
+        s->key_reads_total + s->applied_ranges_total);
 }
 
 /* ---- The network ----------------------------------------------------------------------------- */
@@ -86,7 +90,8 @@ static bool is_superseded(const struct node_report *report, const struct node_me
 static void put_trips(struct text_writer *w, const struct node_report *report) {
     static const char name[] = "etcd_network_peer_round_trip_time_seconds";
     char id[17];
-    debug__head(w, name, "histogram", "Round-trip time to each peer, in seconds.");
+    debug__head(w, name, "histogram",
+                "Round-trip time to each peer (`To`) in seconds, sampled once per second.");
     for (size_t i = 1; i < report->member_count; i++) {
         const struct node_member *peer = &report->members[i];
         if (!is_superseded(report, peer))
@@ -99,7 +104,7 @@ static void put_active_peers(struct text_writer *w, const struct debug_view *vie
     const struct node_report *report = &view->report;
     char local[17], remote[17];
     snprintf(local, sizeof local, "%" PRIx64, view->status.member_id);
-    debug__head(w, name, "gauge", "1 while the peer is connected.");
+    debug__head(w, name, "gauge", "1 while the peer `Remote` is connected to `Local`.");
     for (size_t i = 1; i < report->member_count; i++) {
         const struct node_member *peer = &report->members[i];
         const struct debug_label labels[] = {{"Local", local}, {"Remote", print_id(peer, remote)}};
@@ -115,11 +120,13 @@ static void put_peer_traffic(struct text_writer *w, const struct node_report *re
         const char *label;
         const char *help;
     } counters[] = {
-        {"etcd_network_peer_sent_bytes_total", "To", "Bytes of messages sent to each peer."},
+        {"etcd_network_peer_sent_bytes_total", "To",
+         "Bytes of messages sent to each peer (`To`), without snapshots."},
         {"etcd_network_peer_received_bytes_total", "From",
-         "Bytes of messages received from each peer."},
+         "Bytes of messages received from each peer (`From`), without snapshots."},
         {"etcd_network_peer_sent_failures_total", "To",
-         "Messages that could not be sent to each peer."},
+         "Messages that could not be sent to each peer (`To`). It grows by one per second while "
+         "the peer is disconnected."},
     };
     char id[17];
     for (size_t c = 0; c < sizeof counters / sizeof counters[0]; c++) {
@@ -150,9 +157,9 @@ static void put_traffic(struct text_writer *w, const struct node_report *report)
         sent += report->methods[i].sent_bytes_total;
     }
     debug__counter(w, "etcd_network_client_grpc_received_bytes_total",
-                   "Bytes of messages received from clients.", received);
+                   "Bytes of messages received from clients, without HTTP/2 overhead.", received);
     debug__counter(w, "etcd_network_client_grpc_sent_bytes_total",
-                   "Bytes of messages sent to clients.", sent);
+                   "Bytes of messages sent to clients, without HTTP/2 overhead.", sent);
 }
 
 /* ---- Calls ----------------------------------------------------------------------------------- */
@@ -212,11 +219,17 @@ static void put_each(struct text_writer *w, const struct node_report *report, co
 
 static void put_methods(struct text_writer *w, const struct node_report *report) {
     put_each(w, report, "grpc_server_started_total", "counter",
-             "Calls and streams started by clients.", put_started);
-    put_each(w, report, "grpc_server_handled_total", "counter", "Calls and streams completed.",
+             "Calls and streams that clients started in either API, by `grpc_service`, "
+             "`grpc_method` and `grpc_type`.",
+             put_started);
+    put_each(w, report, "grpc_server_handled_total", "counter",
+             "Calls and streams completed, by `grpc_service`, `grpc_method`, `grpc_type` and "
+             "`grpc_code`.",
              put_handled);
     put_each(w, report, "grpc_server_handling_seconds", "histogram",
-             "Latency of unary calls, in seconds.", put_latency);
+             "Latency of unary calls in seconds: of etcd's KV methods, and of other methods once "
+             "they were called.",
+             put_latency);
 }
 
 void debug__put_etcd_metrics(struct text_writer *w, const struct debug_view *view) {
