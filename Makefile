@@ -153,6 +153,12 @@ format: ## format all C files
 board: ## regenerate the Grafana dashboard, deploy/grafana.json
 	scripts/board.py >deploy/grafana.json
 
+alerts: ## copy the advice of docs/runbook.md into the Prometheus rules and `phalanx doctor`
+	scripts/alerts.py
+
+metrics-page: programs ## regenerate the tables of docs/metrics.md from the server's HELP texts
+	scripts/metrics_page.py build/bin/phalanx-server
+
 workflows: ## check the GitHub workflows with actionlint; needs micromamba
 	"$$(test/foreign/tools.sh conda actionlint=1.7.12)/actionlint" .github/workflows/*.yml
 

@@ -84,6 +84,50 @@ def metrics_reference_matches_the_server(story):
     expect(written <= served, "/metrics lacks", written - served)
 
 
+def expect_check_notices_edits(story, command, edits):
+    """In a copy of its files, a generator's --check passes, and fails after each edit alone."""
+    script, *arguments = command
+    for name in (script, *(name for name, _, _ in edits)):
+        (story.directory / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / name, story.directory / name)
+
+    def check():
+        return subprocess.run([PYTHON, story.directory / script, "--check", *arguments], capture_output=True,
+                              text=True, check=False)
+    done = check()
+    expect(done.returncode == 0, done.stderr)
+    for name, old, new in edits:
+        (story.directory / name).write_text((ROOT / name).read_text().replace(old, new, 1))
+        done = check()
+        expect(done.returncode == 1 and name in done.stderr, name, old, done)
+        shutil.copy(ROOT / name, story.directory / name)
+
+
+@test
+def metric_descriptions_are_the_help_texts(story):
+    expect_check_notices_edits(story, ["scripts/metrics_page.py", SERVER],
+                               [("docs/metrics.md", "| gauge | ", "| gauge | Edited. ")])
+
+
+@test
+def alerts_and_doctor_have_the_runbooks_advice(story):
+    expect_check_notices_edits(story, ["scripts/alerts.py"], [
+        ("docs/runbook.md", "**Action:** ", "**Action:** first "),
+        ("docs/runbook.md", "**Action:** ", ""),
+        ("docs/runbook.md", "## PhalanxNoLeader", "## PhalanxRenamed"),
+        ("deploy/helm/phalanx/alerts.yaml", "#phalanxnoleader", "#alerts"),
+        ("src/findings/advice.c", "quorum", "majority")])
+
+
+@test
+def every_alert_links_to_its_section_of_the_runbook(_story):
+    rules = (ROOT / "deploy/alerts.yaml").read_text()
+    links = re.findall(r"runbook_url: file:///usr/share/doc/phalanx/(\S+)#(\S+)", rules)
+    expect([anchor for _, anchor in links] == re.findall(r"- alert: (\w+)", rules.lower()), links)
+    for page, anchor in links:
+        expect(anchor in anchors(ROOT / page), page, "lacks", anchor)
+
+
 @test
 def make_targets_exist(story):
     helped = subprocess.run(["make", "-s", "-C", str(ROOT), "help-all"], capture_output=True, text=True,
