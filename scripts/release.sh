@@ -93,13 +93,15 @@ save_images() {
     save_image etcd "$architecture"
 }
 
-# The packaged chart installs this release's image by default.
+# The packaged chart installs this release's image by default, and its alerts link to this release's runbook.
 package_chart() {
     local chart=build/chart
+    local runbook=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/v$version/docs/runbook.md
     rm -rf $chart
     cp -rL deploy/helm/phalanx $chart
     sed -i "/^image:/,/^[a-z]/s|^  repository:.*|  repository: $image|" $chart/values.yaml
     grep -qxF "  repository: $image" $chart/values.yaml || fail "the chart has no image.repository"
+    sed -i "s|^  runbookUrl: \"\"|  runbookUrl: $runbook|" $chart/values.yaml
     helm package $chart --version "$version" --app-version "$version" --destination $files
 }
 

@@ -178,6 +178,15 @@ def limits_the_alerts_to_the_release(story):
     expect(len(rules["groups"][0]["rules"]) == (ROOT / "deploy/alerts.yaml").read_text().count("- alert:"))
 
 
+def links_the_alerts_to_the_chosen_runbook():
+    packaged, chosen = "file:///usr/share/doc/phalanx/docs/runbook.md", "https://example.com/runbook.md"
+    for value, page in (("", packaged), ("null", packaged), (chosen, chosen)):
+        rendered = render("monitoring.rules=true", "monitoring.podMonitor=true", f"monitoring.runbookUrl={value}")
+        for rule in spec_of(rendered, "PrometheusRule")["groups"][0]["rules"]:
+            expect(rule["annotations"]["runbook_url"] == f"{page}#{rule['alert'].lower()}", rule)
+            expect(" Action: " in rule["annotations"]["description"], rule)
+
+
 def chart_templates(story):
     expect(helm("lint", "--strict", CHART).returncode == 0)
     expect(run(CLI, "version").split()[1] == VERSION)
@@ -195,3 +204,4 @@ def chart_templates(story):
     takes_the_monitors_url_from_a_secret()
     certifies_every_name_of_a_member()
     limits_the_alerts_to_the_release(story)
+    links_the_alerts_to_the_chosen_runbook()

@@ -76,6 +76,7 @@ monitoring:
   rules: false
   interval: 30s
   labels: {}  # those by which your Prometheus selects monitors and rules
+  runbookUrl: ""  # a web address of docs/runbook.md, for the links in alerts
 
 rbac:
   # A Role that lets the pods read their own namespace and number of replicas. Without it, you have to

@@ -31,6 +31,9 @@ spec:
 {{- $_ := set . "expr" (replace "}{" "," $scoped) }}
 {{- $_ = set .labels "job" $job }}
 {{- $_ = set .labels "namespace" $.Release.Namespace }}
+{{- if $.Values.monitoring.runbookUrl }}
+{{- $_ = set .annotations "runbook_url" (printf "%s#%s" $.Values.monitoring.runbookUrl (lower .alert)) }}
+{{- end }}
 {{- end }}
 {{- end }}
 ---
