@@ -1,4 +1,5 @@
 /* Tells the log and the timeline what happens to this node. On the thread that runs the replica. */
+#include "base/sentence.h"
 #include "base/text.h"
 #include "os/logger.h"
 #include "server/internal.h"
@@ -19,11 +20,13 @@
 
 void server__tell(const struct server *s, enum debug_level level, const char *kind,
                   const char *format, ...) {
+    char whole[SENTENCE_BYTES_MAX];
     char text[DEBUG_EVENT_BYTES_MAX];
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments); /* a longer one is cut */
+    vsnprintf(whole, sizeof whole, format, arguments);
     va_end(arguments);
+    sentence_fit(whole, text, sizeof text);
     if (s->debug)
         debug_tell(s->debug, level, kind, text);
 }

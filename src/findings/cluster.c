@@ -176,11 +176,10 @@ void findings__leader_misplaced(struct findings_look *look) {
         return;
     look->is_urgent = unserved != NULL;
     if (unserved)
-        findings__find(
-            look, unserved, 0,
-            "the leader, %.40s, {cannot|could not} serve %.40s, and its placement policy "
-            "{forbids|forbade} a move: run `phalanx transfer-leader %s`",
-            look->view->status->name, unserved->name, better->name);
+        findings__find(look, unserved, 0,
+                       "the leader, %s, {cannot|could not} serve %s, and its placement policy "
+                       "{forbids|forbade} a move: run `phalanx transfer-leader %s`",
+                       look->view->status->name, unserved->name, better->name);
     else
         findings__find(look, NULL, 0,
                        "%s {is|was} the best leader, but the leadership transfer {is|was} blocked",

@@ -11,7 +11,7 @@ void findings__member_diverged(struct findings_look *look) {
             node_member_find(look->view->report, difference->identity);
         if (member)
             findings__find(look, member, 0,
-                           "the data of %.64s {differs|differed} from that of a majority of the "
+                           "the data of %s {differs|differed} from that of a majority of the "
                            "voters: state hash mismatch at log index %" PRIu64,
                            member->name, difference->index);
     }
@@ -24,7 +24,7 @@ void findings__cluster_diverged(struct findings_look *look) {
     const struct node_member *b = node_member_find(look->view->report, disputed[1].identity);
     if (comparison->is_disputed && a && b)
         findings__find(look, NULL, 0,
-                       "%.48s and %.48s {have|had} different data, and no majority of the voters "
+                       "%s and %s {have|had} different data, and no majority of the voters "
                        "{confirms|confirmed} either: state hash mismatch at log index %" PRIu64,
                        a->name, b->name, disputed[0].index);
 }

@@ -60,7 +60,8 @@ static inline const struct node_member *findings__self(const struct findings_loo
 /* Something is out of its range; `subject` is NULL for the cluster. A later sentence of the same
  * rule about the same subject replaces the one before. Once it is over, the one of the largest
  * `size` tells what it was like. In the sentence "it {takes|took} a second" the first word of the
- * two is for as long as it is so, and the second one for later. */
+ * two is for as long as it is so, and the second one for later. A long sentence is shortened by
+ * sentence_fit(), so the most important clause comes first. */
 void findings__find(struct findings_look *look, const struct node_member *subject, uint64_t size,
                     const char *format, ...) __attribute__((format(printf, 4, 5)));
 

@@ -2,6 +2,7 @@
 #include "findings/internal.h"
 
 #include "base/check.h"
+#include "base/sentence.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -63,19 +64,21 @@ void findings__find(struct findings_look *look, const struct node_member *subjec
         return;
     snprintf(found->finding.figure, sizeof found->finding.figure, "%s", look->figure);
     snprintf(found->finding.section, sizeof found->finding.section, "%s", look->section);
-    char text[sizeof found->finding.text];
+    char text[SENTENCE_BYTES_MAX];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     if (size >= found->size) {
-        memcpy(found->finding.past, text, sizeof text);
-        choose_words(found->finding.past, true);
+        char past[sizeof text];
+        memcpy(past, text, strlen(text) + 1);
+        choose_words(past, true);
+        sentence_fit(past, found->finding.past, sizeof found->finding.past);
         found->finding.is_effect = look->is_effect;
         found->size = size;
     }
-    memcpy(found->finding.text, text, sizeof text);
-    choose_words(found->finding.text, false);
+    choose_words(text, false);
+    sentence_fit(text, found->finding.text, sizeof found->finding.text);
     found->seen_ms = look->view->now_ms;
     found->is_urgent = look->is_urgent;
 }

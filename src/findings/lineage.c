@@ -76,7 +76,7 @@ void findings__voters_missing(struct findings_look *look) {
     if (*name)
         findings__find(look, NULL, 0,
                        "the restored cluster {has|had} %" PRIu32 " of %zu voters: run `phalanx "
-                       "member add %.64s`, then `phalanx member promote %.64s`",
+                       "member add %s`, then `phalanx member promote %s`",
                        status->voter_count, status->lineage.voters_expected, name, name);
     else
         findings__find(look, NULL, 0,

@@ -1,5 +1,7 @@
 #include "phalanx/admin/one_cluster.h"
 
+#include "base/sentence.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -27,8 +29,9 @@ static void report_waiting(const struct node_status *status, struct node_finding
                                      .severity = NODE_CRITICAL,
                                      .for_ms = status->uptime_ms};
     memcpy(finding->about, status->name, sizeof finding->about);
-    snprintf(finding->text, sizeof finding->text, "%.40s is not serving: %.195s", status->name,
-             status->waiting);
+    char text[SENTENCE_BYTES_MAX];
+    snprintf(text, sizeof text, "%s is not serving: %s", status->name, status->waiting);
+    sentence_fit(text, finding->text, sizeof finding->text);
 }
 
 void cli_check_one_cluster(struct cli_caller *caller, struct node_findings *findings) {
@@ -55,10 +58,12 @@ void cli_check_one_cluster(struct cli_caller *caller, struct node_findings *find
                                   .severity = NODE_CRITICAL,
                                   .for_ms = first.uptime_ms < status.uptime_ms ? first.uptime_ms
                                                                                : status.uptime_ms};
-        snprintf(finding->text, sizeof finding->text,
-                 "the addresses belong to different clusters: %.80s to %016" PRIx64
-                 ", %.80s to %016" PRIx64,
+        char text[SENTENCE_BYTES_MAX];
+        snprintf(text, sizeof text,
+                 "the addresses belong to different clusters: %s to %016" PRIx64
+                 ", %s to %016" PRIx64,
                  first_address, first.cluster_id, cli_caller_address(caller, i), status.cluster_id);
+        sentence_fit(text, finding->text, sizeof finding->text);
         return;
     }
 }

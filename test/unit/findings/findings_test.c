@@ -155,6 +155,34 @@ static void says_that_nothing_is_written_without_a_leader(void **state) {
     assert_null(finding_of("PhalanxNoLeader"));
 }
 
+#define REFUSAL "10.0.0.1:9000: the peer does not use TLS. Compare CLUSTER_KEY and the TLS settings"
+#define TIMEOUT "10.0.0.2:9000: connection timed out: the host is down, or a firewall drops packets"
+
+static void omits_a_peer_problem_that_does_not_fit(void **state) {
+    (void)state;
+    status.role = NODE_FOLLOWER;
+    status.leader = 0;
+    strcpy(status.peer_problem, REFUSAL "; " TIMEOUT "; " TIMEOUT "; " TIMEOUT);
+    lose(1);
+    lose(2);
+    pass(6);
+    finds("PhalanxNoLeader", "",
+          "no quorum, so writes are unavailable: node-0 reaches 1 of 3 voters, itself included, "
+          "and 2 are needed; " REFUSAL);
+}
+
+static void finishes_its_sentence_with_the_longest_names(void **state) {
+    (void)state;
+    memset(report.members[1].name, 'b', NAME_BYTES_MAX - 1);
+    memset(report.members[2].name, 'c', NAME_BYTES_MAX - 1);
+    report.members[1].digest.trip_count = 1;
+    pass(31);
+    const struct node_finding *finding = finding_of("PhalanxLinkBroken");
+    assert_string_equal(finding->about, report.members[1].name);
+    assert_non_null(strstr(finding->text, "ccc are partitioned from each other"));
+    assert_non_null(strstr(finding->past, "ccc were partitioned from each other"));
+}
+
 static void says_who_is_away_and_what_that_costs(void **state) {
     (void)state;
     lose(2);
@@ -771,6 +799,8 @@ int main(void) {
         TEST(finds_nothing_on_a_node_alone),
         TEST(finds_nothing_before_the_first_report),
         TEST(says_that_nothing_is_written_without_a_leader),
+        TEST(omits_a_peer_problem_that_does_not_fit),
+        TEST(finishes_its_sentence_with_the_longest_names),
         TEST(says_who_is_away_and_what_that_costs),
         TEST(leaves_the_cluster_to_its_leader),
         TEST(says_who_does_not_reach_whom),
