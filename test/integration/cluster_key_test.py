@@ -129,6 +129,33 @@ def a_certificate_names_a_user_and_the_key_is_root(story):
     wait_until(lambda: with_files(story, node, brief, "get", "k", "-timeout", "1s").status != 0, 20, "its expiry")
 
 
+def expect_no_blame_for_frozen_peers(story, count, **settings):
+    nodes = Nodes(story, count, **settings)
+    for node in nodes:
+        node.settings["NODE_ID"] += ".my-release-etcd-headless.production.svc.cluster.local"
+    survivor, *others = nodes.start()
+    for node in others:
+        node.pause()
+    survivor.kill()  # a restart dials the peers sooner than a keepalive timeout does
+    keyed.launch(survivor)
+    survivor.wait_for_log("name=PhalanxNoLeader", 60)
+    keyed.wait_for_problem(survivor, f"{others[0].address}: ")
+    problem = keyed.peer_problem(survivor)
+    expect("frozen" in problem and "TLS" not in problem, problem)
+    headline = re.search(r'name=PhalanxNoLeader problem="(.*)"', survivor.log())[1]
+    expect(headline.endswith(("are needed", "frozen or overloaded")), headline)
+
+
+@test
+def frozen_peers_are_not_said_to_require_tls(story):
+    expect_no_blame_for_frozen_peers(story, 3)
+
+
+@test
+def frozen_peers_are_not_said_to_refuse_the_key(story):
+    expect_no_blame_for_frozen_peers(story, 5, CLUSTER_KEY=OLD)
+
+
 @test
 def a_skipped_step_is_named_by_the_log_and_the_probe(story):
     nodes = Nodes(story, 2).start()

@@ -137,6 +137,7 @@ void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_
 }
 
 #define COMPARE ". Compare CLUSTER_KEY and the TLS settings, and see the log there"
+#define NO_RESPONSE "no response to the handshake: the peer may be frozen or overloaded"
 
 static const struct cause {
     const char *words; /* in gRPC's text */
@@ -146,6 +147,9 @@ static const struct cause {
     {"Connection refused", "connection refused", true},
     {"unreachable", "network unreachable", true},
     {"No route to host", "no route to host", true},
+    /* The kernel accepts connections for a frozen process. A peer that refuses TLS responds. */
+    {"Handshake read failed", NO_RESPONSE, true},
+    {"timed out before receiving SETTINGS", NO_RESPONSE, true},
     {"imed out", TIMED_OUT, true},
     {"imeout", TIMED_OUT, true},
     {"wrong version number", "the peer does not use TLS" COMPARE, false},
@@ -159,7 +163,7 @@ static struct cause cause_of(const struct rpc_outcome *outcome, bool has_tls) {
     for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++)
         if (strstr(outcome->detail, causes[i].words) != NULL)
             return causes[i];
-    if (!was_never_sent(outcome))
+    if (!was_never_sent(outcome) || strstr(outcome->detail, "connect to remote host") != NULL)
         return (struct cause){.explanation = outcome->detail,
                               .is_network = outcome->code == RPC_UNAVAILABLE};
     return (struct cause){

@@ -1,5 +1,6 @@
 /* What a client makes of the end of a call. */
 #include "rpc/client/client_internal.h"
+#include "support/assertions.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -54,6 +55,25 @@ static void a_refusal_has_one_text_in_every_release_of_grpc(void **state) {
                         FAILED "Connection refused");
 }
 
+static bool is_refusal(const char *detail, char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
+    const struct rpc__call_end end = {.code = GRPC_STATUS_UNAVAILABLE,
+                                      .detail = grpc_slice_from_static_string(detail)};
+    return rpc__connect_problem(&end, true, ret_problem);
+}
+
+static void only_a_peer_that_responds_is_said_to_refuse(void **state) {
+    (void)state;
+    char problem[RPC_PROBLEM_BYTES_MAX];
+    assert_false(is_refusal(FAILED "Handshake read failed", problem));
+    assert_contains(problem, "no response");
+    assert_false(
+        is_refusal(FAILED "Handshake read failed (FD Shutdown (endpoint shutdown))", problem));
+    assert_false(is_refusal(FAILED "Failed to connect to remote host: Host is down", problem));
+    assert_contains(problem, "Host is down");
+    assert_true(is_refusal(FAILED "Handshake read failed (Socket closed)", problem));
+    assert_contains(problem, "TLS");
+}
+
 static void details_fit_one_line(void **state) {
     (void)state;
     assert_string_equal(outcome_of(GRPC_STATUS_INTERNAL, "a\nb\x1b").detail, "a b ");
@@ -64,6 +84,7 @@ int main(void) {
         cmocka_unit_test(a_call_that_no_connection_took_was_not_applied),
         cmocka_unit_test(a_broken_connection_leaves_it_open),
         cmocka_unit_test(a_refusal_has_one_text_in_every_release_of_grpc),
+        cmocka_unit_test(only_a_peer_that_responds_is_said_to_refuse),
         cmocka_unit_test(details_fit_one_line),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
