@@ -5,6 +5,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+/* Within this time of its start, a member has connected to its peers and measured a round trip, and
+ * the digests of both ends have reported it. Each step can take a second or two. */
+#define LINKS_REPORTED_MS 10000
+
 struct inquiry {
     const struct health_stop_request *request;
     const struct node_report *report;
@@ -44,6 +48,10 @@ static bool remains(const struct inquiry *q, const struct node_member *member) {
     return member->is_voter && strcmp(member->name, q->subject->name) != 0;
 }
 
+static bool is_usable(const struct inquiry *q, const struct node_member *member) {
+    return remains(q, member) && !defect_of(q, member);
+}
+
 /* The size of the largest group that one of the remaining voters could lead. */
 static uint32_t count_voters_left(const struct inquiry *q) {
     const struct node_member *members = q->report->members;
@@ -52,11 +60,35 @@ static uint32_t count_voters_left(const struct inquiry *q) {
     for (const struct node_member *a = members; a < end; a++) {
         uint32_t count = 0;
         for (const struct node_member *b = members; b < end; b++)
-            count += remains(q, a) && remains(q, b) && !defect_of(q, a) && !defect_of(q, b) &&
-                     (a == b || node_members_are_linked(a, b));
+            count +=
+                is_usable(q, a) && is_usable(q, b) && (a == b || node_members_are_linked(a, b));
         most = count > most ? count : most;
     }
     return most;
+}
+
+static bool reports_lost_link(const struct node_member *from, const struct node_member *to) {
+    return from->digest.uptime_ms >= LINKS_REPORTED_MS &&
+           node_digest_trip_us(&from->digest, to->identity) == NODE_UNKNOWN;
+}
+
+/* Names the first two usable voters that are not linked. Their digests are of different moments, so
+ * a partition needs the reports of both. */
+static void put_missing_link(const struct inquiry *q, struct text_writer *w) {
+    const struct node_member *end = q->report->members + q->report->member_count;
+    for (const struct node_member *a = q->report->members; a < end; a++)
+        for (const struct node_member *b = a + 1; b < end; b++) {
+            if (!is_usable(q, a) || !is_usable(q, b) || node_members_are_linked(a, b))
+                continue;
+            bool is_partition = reports_lost_link(a, b) && reports_lost_link(b, a);
+            text_put(w, "; ");
+            text_put(w, a->name);
+            text_put(w, " and ");
+            text_put(w, b->name);
+            text_put(w, is_partition ? " are partitioned from each other"
+                                     : " have not confirmed their connection yet");
+            return;
+        }
 }
 
 static struct health_stop conclude(const struct inquiry *q, enum health_stop_outcome outcome,
@@ -87,12 +119,13 @@ static struct health_stop judge_voter(const struct inquiry *q, uint32_t voter_co
     for (size_t i = 0; i < q->report->member_count; i++) {
         const struct node_member *member = &q->report->members[i];
         const char *defect = remains(q, member) ? defect_of(q, member) : NULL;
-        usable += remains(q, member) && !defect;
+        usable += is_usable(q, member);
         const char *const words[] = {"; ", member->name, " ", defect};
         for (size_t k = 0; k < 4 && defect; k++)
             text_put(&w, words[k]);
     }
-    text_put(&w, usable > left ? "; the others are partitioned from each other" : "");
+    if (usable > left)
+        put_missing_link(q, &w);
     reason[w.len] = '\0';
     return conclude(q, left >= q->report->quorum ? HEALTH_STOP_YES : HEALTH_STOP_NOT_NOW, reason);
 }

@@ -6,7 +6,7 @@ import subprocess
 
 from support import expect, main, test
 from support.cluster import STEADY
-from support.keyed import Nodes, ask
+from support.keyed import Nodes, ask, launch
 from support.story import CLI, wait_until
 
 NOT_NOW = 75
@@ -60,6 +60,21 @@ def a_member_counts_only_while_it_could_elect_a_leader(story):
     wait_until(lambda: "partitioned from each other" in leader.http("/ok-to-stop")[1], 60, "that they notice")
     expect_no(story, leader, "partitioned from each other")
     expect_yes(story, leader, other.name)
+
+
+@test
+def a_rolling_restart_is_not_called_a_partition(story):
+    nodes = Nodes(story, 3, TICK_MS=100, ELECTION=10).start()  # a member is ready before its links are reported
+
+    def may_stop(node):
+        status, text = node.http("/ok-to-stop")
+        expect("partitioned" not in text, text)
+        return status == 200
+    for turn in range(6):
+        restarted, following = nodes[turn % 3], nodes[(turn + 1) % 3]
+        expect(restarted.terminate() == 0)
+        launch(restarted)
+        wait_until(lambda node=following: may_stop(node), 60, "that the next member may stop")
 
 
 @test

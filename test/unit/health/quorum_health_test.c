@@ -89,9 +89,29 @@ static void a_full_member_counts_only_for_the_stop_of_another_full_one(void **st
 
 static void the_remaining_voters_must_reach_each_other(void **state) {
     (void)state;
+    b->digest.uptime_ms = c->digest.uptime_ms = 10000;
+    b->digest.trip_count = c->digest.trip_count = 1;
+    assert_false(may_stop("a"));
+    assert_contains(stop.text, "b and c are partitioned from each other");
+    assert_true(may_stop("b"));
+}
+
+static void a_member_that_has_just_started_is_not_called_partitioned(void **state) {
+    (void)state;
+    b->digest.uptime_ms = 10000;
+    c->digest.uptime_ms = 9999;
+    b->digest.trip_count = c->digest.trip_count = 1;
+    assert_false(may_stop("a"));
+    assert_string_equal(stop.text, "a cannot stop: 1 of 3 voters would remain, and a quorum is 2; "
+                                   "b and c have not confirmed their connection yet");
+}
+
+static void a_link_that_one_member_reports_is_not_called_a_partition(void **state) {
+    (void)state;
+    b->digest.uptime_ms = c->digest.uptime_ms = 10000;
     c->digest.trip_count = 1;
     assert_false(may_stop("a"));
-    assert_contains(stop.text, "partitioned");
+    assert_contains(stop.text, "b and c have not confirmed their connection yet");
     assert_true(may_stop("b"));
 }
 
@@ -246,6 +266,8 @@ int main(void) {
         TEST(a_member_must_be_reachable_ready_and_able_to_vote),
         TEST(a_full_member_counts_only_for_the_stop_of_another_full_one),
         TEST(the_remaining_voters_must_reach_each_other),
+        TEST(a_member_that_has_just_started_is_not_called_partitioned),
+        TEST(a_link_that_one_member_reports_is_not_called_a_partition),
         TEST(a_learner_may_stop_and_does_not_count),
         TEST(a_name_that_two_members_share_means_the_voter),
         TEST(a_stop_needs_a_settled_membership_of_three_voters),
