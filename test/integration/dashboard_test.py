@@ -10,6 +10,7 @@ from support import expect, main, test
 from support.background import Background
 from support.browser import Browser, find_browser
 from support.cluster import STEADY, Port
+from support.keyed import NEW, OLD, Nodes
 from support.pages import Session
 from support.queue import grant, start_lock
 from support.scene import enable
@@ -699,6 +700,37 @@ def it_says_what_was_wrong_before_and_leads_there(story):
     expect(said == [["the disk was full", ""], ["node-1 was unreachable", ""],
                     ["the disk was very slow", "at the same time: writes took a second"]], said)
     expect((ways, part) == ([32 * 60000], "#peers"), ways, part)
+    expect_quiet(browser)
+
+
+@test
+def one_key_rotation_is_one_past_incident(story):
+    find_browser()
+    file = story.directory / "gossip.key"
+    file.touch(0o600)
+    file.write_text(OLD)
+    node = Nodes(story, 3, GOSSIP_KEY_FILE=file, **STEADY).start()[0]
+
+    def rotating():
+        return [one["name"] for one in json.loads(node.http("/debug/status")[1])["findings"]].count("PhalanxKeyRotation")
+    for keys, count in ((f"{OLD},{NEW}", 3), (NEW, 0)):
+        file.write_text(keys)
+        wait_until(lambda count=count: rotating() == count, 60, f"that {count} members list two keys")
+    browser = open_page(story, f"127.0.0.1:{node.debug_port}")
+    rows = "[...document.querySelectorAll('#incidents li')].map((li) => li.innerText).filter((t) => /2 keys/.test(t))"
+    browser.wait(f"['n0', 'n1', 'n2'].every((name) => {rows}.join().includes(name))", "that all members are named")
+    expect(len(browser.evaluate(rows)) == 1, browser.evaluate(rows))
+
+
+@test
+def only_the_same_cause_at_the_same_time_is_folded(story):
+    browser = look_at(story, story.cluster(1).start()["a"])
+    past = [{**was(name, minutes, f"{name} of {member}"), "about": member} for name, member, minutes in (
+        ("Rotation", "a", (10, 12)), ("Rotation", "b", (11, 16)), ("Rotation", "c", (15, 20)),
+        ("SlowDisk", "b", (10, 12)), ("Rotation", "b", (50, 52)),
+        ("SlowDisk", "c", (11, 100)))]  # it continues, and must not hide what has ended
+    said, _, _ = browser.evaluate(SHOW_INCIDENTS.replace("PAST", json.dumps(past)))
+    expect(said == [["Rotation of b", ""], ["Rotation of a", "also on b, c"], ["SlowDisk of b", ""]], said)
     expect_quiet(browser)
 
 

@@ -62,8 +62,25 @@ const SLACK_MS = 60000;
 
 const mayCause = (cause) => (effect) => effect.from_ms > cause.from_ms - SLACK_MS && effect.from_ms < cause.until_ms + SLACK_MS;
 
-// Each cause with what followed from it; the worst and then the newest first.
-export function incidentsOf(past) {
+// One cause on several members at about the same time, such as a key rotation, is one incident.
+function folded(incidents) {
+  const all = [];
+  incidents.toSorted((a, b) => a.cause.from_ms - b.cause.from_ms).forEach(({ cause, effects }) => {
+    const first = all.findLast((other) => other.cause.name === cause.name);
+    if (first && cause.from_ms < first.cause.until_ms + SLACK_MS) {
+      first.cause.until_ms = Math.max(first.cause.until_ms, cause.until_ms);
+      first.effects.push(...effects);
+      first.members.add(cause.about);
+    } else {
+      all.push({ cause: { ...cause }, effects, members: new Set([cause.about]) });
+    }
+  });
+  return all;
+}
+
+// Each cause that ended before `beforeMs`, with its members and what followed from it; the worst and
+// then the newest first.
+export function incidentsOf(past, beforeMs = Infinity) {
   const incidents = [];
   joined(past).sort((a, b) => a.effect - b.effect || a.from_ms - b.from_ms).forEach((finding) => {
     const cause = finding.effect && incidents.findLast((incident) => mayCause(incident.cause)(finding));
@@ -71,7 +88,8 @@ export function incidentsOf(past) {
     else incidents.push({ cause: finding, effects: [] });
   });
   const isBad = ({ cause, effects }) => [cause, ...effects].some(isCritical);
-  return incidents.sort((a, b) => isBad(b) - isBad(a) || b.cause.until_ms - a.cause.until_ms);
+  return folded(incidents.filter(({ cause }) => cause.until_ms < beforeMs))
+    .sort((a, b) => isBad(b) - isBad(a) || b.cause.until_ms - a.cause.until_ms);
 }
 
 // ---- Tables

@@ -20,14 +20,23 @@ function createIncident() {
     element('span', { class: 'dim' }), element('p', { class: 'note' }));
 }
 
-function updateIncident(item, { cause, effects }, { nowMs, range }) {
+function incidentNote({ cause, effects, members }) {
+  const others = [...members].filter((name) => name && name !== cause.about);
+  const notes = [];
+  if (others.length > 0) notes.push(`also on ${others.join(', ')}`);
+  if (effects.length > 0) notes.push(`at the same time: ${effects.map(({ text }) => text).join('; ')}`);
+  return notes.join('; ');
+}
+
+function updateIncident(item, incident, { nowMs, range }) {
+  const { cause } = incident;
   const [mark, link, time, then] = item.children;
   const atMs = (cause.from_ms + cause.until_ms) / 2;
   setText(mark, cause.severity === 'critical' ? '\u2715' : '!');
   setText(link, cause.text);
   setAttributes(link, { href: `${searchOf({ atMs, range })}#${cause.section}`, 'data-at-ms': Math.round(atMs) });
   setText(time, timeOf(cause, nowMs));
-  setText(then, effects.length > 0 ? `at the same time: ${effects.map(({ text }) => text).join('; ')}` : '');
+  setText(then, incidentNote(incident));
 }
 
 // Calls go(atMs) for the time of the one that is clicked.
@@ -44,8 +53,7 @@ export function createIncidents(go) {
 
   // `past` as in findings.js.
   return function show({ past, atMs, nowMs, range }) {
-    const isOver = ({ cause }) => cause.until_ms < (atMs ?? nowMs);
-    const incidents = incidentsOf(past).filter(isOver);
+    const incidents = incidentsOf(past, atMs ?? nowMs);
     const hidden = incidents.length - SHOWN_MAX;
     byId('earlier').hidden = incidents.length === 0;
     keep(list, incidents.slice(0, SHOWN_MAX), ({ cause }) => `${cause.name} ${cause.about} ${cause.from_ms}`,
