@@ -138,12 +138,14 @@ def expect_no_blame_for_frozen_peers(story, count, **settings):
         node.pause()
     survivor.kill()  # a restart dials the peers sooner than a keepalive timeout does
     keyed.launch(survivor)
-    survivor.wait_for_log("name=PhalanxNoLeader", 60)
-    keyed.wait_for_problem(survivor, f"{others[0].address}: ")
-    problem = keyed.peer_problem(survivor)
-    expect("frozen" in problem and "TLS" not in problem, problem)
-    headline = re.search(r'name=PhalanxNoLeader problem="(.*)"', survivor.log())[1]
-    expect(headline.endswith(("are needed", "frozen or overloaded")), headline)
+
+    def headline_with_peer():
+        done = keyed.ask(story, survivor, settings.get("CLUSTER_KEY", ""), "status", "-o", "json")
+        findings = json.loads(done.out or "{}").get("findings", [])
+        return next((one["text"] for one in findings if re.match("no quorum.*; 127.0.0.1", one["text"])), None)
+    headline = wait_until(headline_with_peer, 60, "a finding that names a peer")
+    expect(headline.endswith("the peer may be frozen or overloaded"), headline)
+    expect("TLS" not in keyed.peer_problem(survivor), keyed.peer_problem(survivor))
 
 
 @test
