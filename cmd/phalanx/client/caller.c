@@ -20,8 +20,11 @@
 /* Probes report a server's state, so by default they do not wait for a failover. */
 #define PROBE_TIMEOUT_MS 5000
 
-/* An attempt with less time would probably time out, and leave a write's outcome unknown. */
+/* The least time for an attempt while other servers could still be asked. */
 #define ATTEMPT_MS_MIN 500
+
+/* A retry with less time would probably time out, and leave a write's outcome unknown. */
+#define RETRY_MS_MIN 200
 
 /* After a failed request of a running command, and between two looks at its credentials. */
 #define PAUSE_MS 1000
@@ -369,7 +372,7 @@ static void record_timeout(struct pursuit *p) {
 /* False: the time is up. */
 static bool await_connection(struct pursuit *p) {
     struct cli_caller *caller = p->caller;
-    uint64_t reserve_ms = p->sent_count > 0 ? least(ATTEMPT_MS_MIN, caller->timeout_ms / 5) : 0;
+    uint64_t reserve_ms = p->sent_count > 0 ? least(RETRY_MS_MIN, caller->timeout_ms / 4) : 0;
     for (;;) {
         enum rpc_connection connection = cli_pool_connect(caller->pool, p->deadline_ms - reserve_ms,
                                                           caller->timeout_ms, &p->outcome);
