@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* Five nodes serve without two of them, so one of any three works. Further connections probably
  * only add load, and wait for the backoff. Beyond the maximum, the oldest is closed. */
@@ -206,31 +207,32 @@ static bool advance(struct cli_pool *pool, struct connection *c, uint64_t wait_m
 
 void cli_pool_set_cluster(struct cli_pool *pool, struct cli_cluster cluster) {
     pool->cluster = cluster;
+    pool->cluster.returns_to_first &= keeps_running(pool);
 }
 
 /* A reinstalled host that has started alone is healthy, but lacks the keys and leases. It has
  * another ID, or does not know the user. etcd has no such request. */
-static bool is_of_other_cluster(const struct cli_pool *pool, struct rpc_client *client) {
+static bool is_of_other_cluster(const struct cli_pool *pool, struct rpc_client *client,
+                                struct rpc_outcome *ret_reason) {
     struct node_status status;
-    struct rpc_outcome outcome;
-    pool->cluster.ask(pool->cluster.context, client, stagger_ms(pool), &status, &outcome);
-    if (outcome.code == RPC_OK)
-        return status.cluster_id != 0 && status.cluster_id != pool->cluster.id;
-    return cli_remedy_of(&outcome) != CLI_ANOTHER_SERVER && outcome.code != RPC_UNIMPLEMENTED;
+    pool->cluster.ask(pool->cluster.context, client, stagger_ms(pool), &status, ret_reason);
+    if (ret_reason->code != RPC_OK)
+        return cli_remedy_of(ret_reason) != CLI_ANOTHER_SERVER &&
+               ret_reason->code != RPC_UNIMPLEMENTED;
+    *ret_reason = (struct rpc_outcome){.detail = "the server belongs to another cluster"};
+    return status.cluster_id != 0 && status.cluster_id != pool->cluster.id;
 }
 
 /* Whether a failover may use this new connection; if not, it is closed. A restored cluster has a
  * new ID too, so another cluster remains the last resort. */
 static bool check_cluster(struct cli_pool *pool, struct connection *c,
                           struct rpc_outcome *ret_outcome) {
+    struct rpc_outcome reason;
     if (pool->cluster.id == 0 || outage_ms(pool) >= CLI_FAILOVER_MS ||
-        !cli_pool_has_several(pool) || !is_of_other_cluster(pool, c->client))
+        !cli_pool_has_several(pool) || !is_of_other_cluster(pool, c->client, &reason))
         return true;
-    *ret_outcome =
-        (struct rpc_outcome){.code = RPC_UNAVAILABLE,
-                             .is_not_applied = true,
-                             .detail =
-                                 "the server belongs to another cluster, or refuses the user"};
+    *ret_outcome = (struct rpc_outcome){.code = RPC_UNAVAILABLE, .is_not_applied = true};
+    memcpy(ret_outcome->detail, reason.detail, sizeof reason.detail);
     disconnect_for(pool, c, CLI_FAILOVER_MS - least(outage_ms(pool), CLI_FAILOVER_MS));
     return false;
 }

@@ -33,8 +33,8 @@ struct cli_cluster {
     void *context;
 };
 
-/* From now on, the pool prefers this cluster in a failover. It may also return to its first
- * address once that serves this cluster again. */
+/* From now on, the pool prefers this cluster in a failover. A command that keeps running may
+ * also return to its first address once that serves this cluster again. */
 void cli_pool_set_cluster(struct cli_pool *pool, struct cli_cluster cluster);
 
 /* Dials this route next, unless it has been tried; or from now on only this route. */
