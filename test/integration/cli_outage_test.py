@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Long-running commands outlast a dead connection, a slow link, a failover and a rotation of the cluster key."""
 import signal
+import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -72,6 +73,23 @@ def a_slow_link_is_not_taken_for_a_dead_one(story):
     for reader in [Background(story, address, *words, "-timeout", "5m")
                    for words in (["export"], ["watch", "k", "-from", 1])]:
         reader.wait_for("xend")
+
+
+@test
+def a_transfer_before_a_watch_keeps_its_slow_connection(story):
+    sh, target = (Shell(story.server().start().address) for _ in range(2))
+    (story.directory / "site").mkdir()
+    (story.directory / "site/k").write_text("x" * 700_000)
+    sh.ok("push", str(story.directory / "site"), "c/", "-timeout", "60s")
+    push_link, import_link = (Balancer(story, sh.address, pause_s=0.16) for _ in range(2))
+    import_link.targets *= 2  # an import asks for the revision on a second connection
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        for link in push_link, import_link:  # no further connection reaches the server
+            link.targets += 100 * [f"127.0.0.1:{silent.getsockname()[1]}"]
+        push = Background(story, push_link.address, "push", "site", "c/", "-wait", "5m", "-timeout", "5m")
+        Background(story, target.address, "import", "-source", import_link.address, "-follow", "-timeout", "5m")
+        wait_until(lambda: target.ok("scan", "c/", "-keys-only"), 30, "that the import copies the key")
+        push.wait_for("no changes")
 
 
 @test

@@ -65,7 +65,7 @@ static const struct connection *end_of(const struct cli_pool *pool) {
 }
 
 static bool keeps_running(const struct cli_pool *pool) {
-    return pool->use == RPC_USE_WATCHES || pool->use == RPC_USE_RENEWALS;
+    return pool->use != RPC_USE_PROBES && pool->use != RPC_USE_REQUESTS;
 }
 
 static bool is_dialing(const struct connection *c) {

@@ -356,9 +356,9 @@ static enum cli_exit import_into(void *context, struct cli_caller *caller) {
         return CLI_EXIT_USAGE;
     mirror->asker = cli_caller_new_beside(caller, &source);
     if (source.follows) {
-        cli_caller_set_use(mirror->source, RPC_USE_WATCHES);
-        cli_caller_set_use(mirror->asker, RPC_USE_WATCHES);
-        cli_caller_set_use(caller, RPC_USE_WATCHES);
+        cli_caller_set_use(mirror->source, RPC_USE_TRANSFERS);
+        cli_caller_set_use(mirror->asker, RPC_USE_TRANSFERS);
+        cli_caller_set_use(caller, RPC_USE_TRANSFERS);
     }
     enum cli_exit end = cli_copy_init(&mirror->copy, mirror->invocation->flags, caller, "import");
     if (end == CLI_EXIT_OK)

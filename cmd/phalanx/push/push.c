@@ -79,7 +79,7 @@ static enum cli_exit push(void *context, struct cli_caller *caller) {
     if (!push_folder_read(&p->folder) || !may_push(p))
         return CLI_EXIT_ERROR;
     if (p->waits)
-        cli_caller_set_use(caller, RPC_USE_WATCHES);
+        cli_caller_set_use(caller, RPC_USE_TRANSFERS);
     enum cli_exit end =
         p->waits ? push_rollout_begin(&p->rollout, caller, &p->changes) : CLI_EXIT_OK;
     if (end == CLI_EXIT_OK)

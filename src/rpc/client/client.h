@@ -57,8 +57,9 @@ void rpc_client_set_route(struct rpc_client *client, const char *route);
 enum rpc_client_use {
     RPC_USE_PROBES, /* as at first */
     RPC_USE_REQUESTS,
-    RPC_USE_WATCHES,  /* and other requests. Otherwise the first watch replaces the connection */
-    RPC_USE_RENEWALS, /* and other small messages */
+    RPC_USE_TRANSFERS, /* large requests or responses of a command that keeps running */
+    RPC_USE_WATCHES,   /* and other requests. Otherwise the first watch replaces the connection */
+    RPC_USE_RENEWALS,  /* and other small messages */
 };
 /* Before the first call. */
 void rpc_client_set_use(struct rpc_client *client, enum rpc_client_use use);
