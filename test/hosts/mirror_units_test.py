@@ -12,7 +12,8 @@ from support.story import CLI, ROOT, SERVER, require, wait_until
 from systemd_host import start_hosts
 
 GUIDE = blocks(ROOT / "docs/coordination.md")
-AS_ROOT = "export PHALANX_ADDR=10.0.0.1:9000 PHALANX_CLUSTER_KEY_FILE=/srv/cluster.key\n"
+# The administrator's contexts are on no other machine.
+AS_ROOT = "export HOME=/tmp PHALANX_ADDR=10.0.0.1:9000 PHALANX_CLUSTER_KEY_FILE=/srv/cluster.key\n"
 START_CLUSTER = """(umask 077 && phalanx keygen >cluster.key)
 systemd-run -u phalanx -E NODE_ID=a -E DATA_DIR=/srv/data -E GRPC_ADDR=10.0.0.1:9000 \
   -E CLUSTER_KEY_FILE=/srv/cluster.key phalanx-server
@@ -22,10 +23,21 @@ TAKEN_PORT = 81
 TAKE_PORT = f"""systemd-run -u squatter socat TCP-LISTEN:{TAKEN_PORT},fork /dev/null
 until ss -Htln sport = {TAKEN_PORT} | grep -q .; do sleep 0.1; done"""
 
+SITE_NAME = "shop.example.com"
+# The hosts boot without the units that create these.
+FINISH_BOOT = "mkdir -p /run/haproxy; [ -e /dev/log ] || touch /dev/log"
+# Unlike Debian's unit, Red Hat's has no master socket, and also loads conf.d.
+LIKE_RED_HAT = r"""mkdir /etc/haproxy/conf.d
+sed -i -e 's/ $EXTRAOPTS//; s|-f $CONFIG|& -f /etc/haproxy/conf.d|; /^ExecReload/s/ -Ws//; /^Restart=/d' \
+  /lib/systemd/system/haproxy.service"""
+
 # Each site is its own backend, on port 8000.
 SITES = {
     "nginx": ("site.conf", """limit_req_zone {key} zone={zone}:1m rate=1000r/s;
-server {{ listen 80; listen {port}; location / {{ proxy_pass http://{backend}; }} }}
+server {{
+  listen 80; listen {port}; server_name {name};
+  location / {{ {rule} proxy_pass http://{backend}; }}
+}}
 server {{ listen 8000; return 200 {color}; }}
 """),
     "haproxy": ("haproxy.cfg", """defaults
@@ -46,7 +58,7 @@ frontend application
 class Fleet:
     """Three hosts that serve "blue", and spare hosts on which nothing is installed."""
 
-    def __init__(self, story, service="nginx", spare_count=0):
+    def __init__(self, story, service="nginx", spare_count=0, distribution=""):
         for program in service, "socat":
             require(program)
         self.service, self.shared = service, story.directory / "shared"
@@ -56,10 +68,11 @@ class Fleet:
         hosts = start_hosts(story, 3 + spare_count, self.shared)
         self.hosts, self.spares, self.first = hosts[:3], hosts[3:], hosts[0]
         for host in hosts:
-            host.run("ln -sf /srv/phalanx /srv/phalanx-server /usr/bin")
+            host.run(f"ln -sf /srv/phalanx /srv/phalanx-server /usr/bin; {FINISH_BOOT}; {distribution}")
         self.first.run(START_CLUSTER)
         users = "".join(text for _, _, text in GUIDE if "phalanx user add" in text)
         self.first.run(AS_ROOT + users + self.printed("Roll out to nginx or HAProxy"))
+        self.first.run("cd certs\n" + self.printed("The pipeline"))
         self.pipeline = self.adapted(next(text for _, name, text in GUIDE if name == "deploy.sh"))
         for host in self.hosts:
             self.install(host)
@@ -75,8 +88,6 @@ class Fleet:
         return self.adapted(manual.blocks(heading, "coordination")[0])
 
     def install(self, host):
-        host.run("rm -f /etc/nginx/sites-enabled/*; mkdir -p /run/haproxy; [ -e /dev/log ] || touch /dev/log\n"
-                 f"systemctl enable --now {self.service}")
         stage = "canary" if host is self.first else "main"
         for language, path, text in GUIDE:
             if path.startswith("/"):
@@ -86,7 +97,8 @@ class Fleet:
 
     def commit(self, color, **changes):
         name, site = SITES[self.service]
-        values = {"port": 82, "backend": "127.0.0.1:8000", "key": "$binary_remote_addr", "zone": "one"} | changes
+        values = {"port": 82, "backend": "127.0.0.1:8000", "key": "$binary_remote_addr", "zone": "one",
+                  "name": SITE_NAME, "rule": ""} | changes
         self.first.run(f"install -D -m 644 /dev/stdin repo/{self.service}/{name}", site.format(color=color, **values))
         self.first.run(f"cd repo; git add .; git commit -qm {color}")
 
@@ -112,13 +124,13 @@ class Fleet:
         self.expect_end(color, *errors)
 
     def served(self, host):
-        return host.run("curl -s -m 10 127.0.0.1 || true")
+        return host.run(f"curl -s -m 10 -H 'Host: {SITE_NAME}' 127.0.0.1 || true")
 
     def wait_for_color(self, host, color):
         wait_until(lambda: self.served(host) == color, 60, f"that {host.name} serves {color}")
 
     def monitor(self):
-        return self.first.run(f"set +e; exec 2>&1; PHALANX_CONTEXT=ci {self.printed('Monitor the hosts')}echo exit $?")
+        return self.first.run(f"set +e; exec 2>&1; {self.printed('Monitor the hosts')}echo exit $?")
 
     def wait_for_alert(self, text):
         wait_until(lambda: text in (said := self.monitor()) and said.endswith("exit 1\n"), 60, f"the alert {text!r}")
@@ -176,6 +188,41 @@ def nginx_survives_a_taken_port_a_wrong_backend_and_an_unknown_name(story):
 @test
 def haproxy_survives_a_taken_port_a_wrong_backend_and_an_unknown_name(story):
     faulty_commits_are_undone(Fleet(story, "haproxy"), "could not resolve")
+
+
+@test
+def neither_the_default_site_nor_a_redirect_passes_for_the_backend(story):
+    fleet = Fleet(story)
+    expect("Welcome to nginx" in fleet.first.run("curl -sS 127.0.0.1"), "Debian's default site is disabled")
+    fleet.commit("red", backend="127.0.0.1:8001")
+    fleet.deploy("blue", "node-1: failed to reload", "returned error: 502")
+    fleet.commit("red", name="shpo.example.com")
+    fleet.deploy("blue", "node-1: failed to reload", "returned error: 404")
+    fleet.commit("red", backend="127.0.0.1:8001", rule="if ($server_port = 80) { return 301 http://$host:82$uri; }")
+    fleet.deploy("blue", "node-1: failed to reload", "returned error: 502")
+
+
+@test
+def haproxy_works_without_a_master_socket_and_with_a_second_folder(story):
+    fleet = Fleet(story, "haproxy", distribution=LIKE_RED_HAT)
+    fleet.first.run("[ ! -e /run/haproxy-master.sock ]; " + TAKE_PORT)
+    fleet.commit("red", port=TAKEN_PORT)
+    fleet.deploy("blue", "node-1: rejected", "Address already in use")
+
+    fleet.first.run("mkdir repo/haproxy/conf.d; echo backend other >repo/haproxy/conf.d/other.cfg")
+    fleet.commit("green", backend="127.0.0.1:8000\n  use_backend other if FALSE")
+    fleet.deploy("green")
+
+    story.say("a new worker that exits at once confirms nothing")
+    fleet.commit("red", backend="127.0.0.1:8000\nglobal\n  chroot /missing")
+    fleet.deploy("green", "node-1: rejected", "chroot")
+
+
+@test
+def a_host_without_pgrep_says_so(story):
+    fleet = Fleet(story)
+    said = fleet.first.run("rm /usr/bin/pgrep; timeout 120 bash /usr/local/bin/confirm-reload nginx 2>&1 || echo $?")
+    expect(said.endswith("pgrep: command not found\nfound no worker process of nginx\n126\n"), said)
 
 
 @test
