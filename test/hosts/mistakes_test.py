@@ -104,6 +104,12 @@ def forget_volume(host):
 
 
 @test
+def a_volume_lacks_its_label(story):
+    [host] = installed_hosts(story, count=1)
+    expect("is not a mountpoint" in host.run(f"! ({printed('Use a separate volume')}) 2>&1"))
+
+
+@test
 def members_start_without_their_volumes(story):
     hosts = configured_hosts(story)
     for host in hosts:
