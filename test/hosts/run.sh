@@ -3,7 +3,7 @@
 #
 #   run.sh file_systems [on_xfs|on_btrfs]   the storage tests on other file systems than ext4
 #   run.sh life                             one cluster under systemd, through the operator's pages
-#   run.sh systemd                          the variations of docs/systemd.md
+#   run.sh systemd                          the variations of docs/systemd.md, and key rotations
 #   run.sh mistakes                         the same hosts, with a new operator's mistakes
 #   run.sh mirror_units                     the units of docs/coordination.md, with nginx
 set -euo pipefail

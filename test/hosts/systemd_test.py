@@ -1,8 +1,10 @@
-"""The variations of docs/systemd.md, as printed. life_test.py has the standard installation."""
+"""The variations of docs/systemd.md, and the rarer recipes, as printed. life_test.py has the usual ones."""
 
 import re
 
+import manual
 from support import expect, main, test
+from support.story import wait_until
 from systemd_page import (
     INSTALL,
     SETTINGS,
@@ -22,6 +24,10 @@ from systemd_page import (
 
 BUCKET_URL = "s3://bucket/phalanx"
 CHANGE_PEERS = "Change hosts with PEERS"
+APPLICATION = "Give an application access"
+KEYS_IN_FILES = "Keep the keys in files"
+ROTATE = "Rotate a key"
+ROTATION_FILE = "/etc/phalanx/rotation"
 
 
 def install(hosts):
@@ -73,7 +79,7 @@ def the_cli_uses_the_keys_of_the_service_also_from_files(story):
     install(hosts)
     hosts[0].run(printed("Check the backup"))
     keep_the_keys_from_others(hosts[0])
-    on_all(hosts, printed("Keep the keys in files") * 2 + printed("Rolling restart"))
+    on_all(hosts, printed(KEYS_IN_FILES) * 2 + printed("Rolling restart"))
     expect(not re.search("(?m)^(CLUSTER|BACKUP)_KEY=", hosts[0].run(f"cat {SETTINGS}")))
     restore(hosts)
     expect_data(hosts)
@@ -140,6 +146,150 @@ def a_cluster_without_a_key_resets_its_root_password(story):
     with_key = f". {SETTINGS}; PHALANX_CLUSTER_KEY=${{CLUSTER_KEY#none,}} "
     hosts[0].run(with_key + printed("Reset a lost password"), "new\n")
     hosts[0].run("phalanx put color blue -user root:new -timeout 60s")
+
+
+@test
+def a_partitioned_node_that_is_listed_first_rolls_back(story):
+    """The service's user cannot reach the other hosts, but root can. life_test.py installs an older package."""
+    first, *_ = hosts = configured_hosts(story)
+    install(hosts)
+    expect_voters(hosts)
+    partition = "to 10.0.0.2/31 uidrange 1-65535 blackhole"
+    first.run(f"ip rule add {partition}; systemctl restart phalanx; ! phalanx ok-to-stop")
+    expect("node-1 can stop" in first.run("cd current; " + printed("Roll back")))
+    first.run(f"ip rule delete {partition}")
+    expect_data(hosts)
+
+
+# ---- Keys
+
+
+def hosts_with_a_backup(story):
+    hosts = installed_hosts(story)
+    write_settings(hosts, start_bucket(story, hosts[0]))
+    install(hosts)
+    hosts[0].run(printed("Check the backup"))
+    return hosts
+
+
+def copy(source, path, hosts):
+    content = source.run(f"cat {path}")
+    for host in hosts:
+        host.run(f"umask 077; cat >{path}", content)
+
+
+def key_of(host, name):
+    return host.run(f"grep -Po '^{name}=\\K.*' {SETTINGS}").strip()
+
+
+def begin_rotation(hosts, name):
+    recipe = printed(ROTATE).replace("CLUSTER_KEY", name)
+    hosts[0].run(recipe)
+    expect(hosts[0].run(f"stat -c %a {ROTATION_FILE}") == "600\n")
+    expect("cannot overwrite" in hosts[0].run(f"! ({recipe}) 2>&1"))
+    copy(hosts[0], ROTATION_FILE, hosts[1:])
+
+
+def rotation_step(number):
+    """Another block stands before each step."""
+    return printed(ROTATE, 2 * number - 1)
+
+
+def take_step(hosts, number):
+    on_all(hosts, rotation_step(number))
+    on_all(hosts, printed("Rolling restart"))
+    expect_voters(hosts)
+
+
+def outlast_the_retention(hosts, verify):
+    """Seven days are shortened to seconds."""
+    expect("wrong key" in hosts[0].run(f"! ({verify}) 2>&1"))
+    on_all(hosts, f"echo BACKUP_RETENTION=2s >>{SETTINGS}; " + printed("Rolling restart"))
+    attempt = f"phalanx put color blue -timeout 60s; phalanx backup now -timeout 60s; ({verify}) || true"
+    wait_until(lambda: "all valid" in hosts[0].run(attempt), 120, "that the objects of the old key are pruned")
+    on_all(hosts, f"sed -i /^BACKUP_RETENTION=/d {SETTINGS}")
+
+
+@test
+def the_installed_cluster_rotates_its_cluster_key(story):
+    first, *_ = hosts = configured_hosts(story)
+    install(hosts)
+    old, put_as_shop = key_of(first, "CLUSTER_KEY"), printed(APPLICATION, 2)
+    first.run(printed(APPLICATION) + put_as_shop)
+    first.run(f"! ({rotation_step(1)})")
+    expect(key_of(first, "CLUSTER_KEY") == old, "a step without the file changed the key")
+    begin_rotation(hosts, "CLUSTER_KEY")
+    take_step(hosts, 1)
+    first.run(printed(ROTATE, 2))
+    for number in 2, 3:
+        first.run(put_as_shop)
+        wait_for_advice(first, f"step {number} is safe")
+        take_step(hosts, number)
+    first.run(put_as_shop)
+    expect_data(hosts)
+    on_all(hosts, f"! PHALANX_CLUSTER_KEY={old} phalanx get color -timeout 1s")
+
+
+@test
+def the_installed_cluster_rotates_its_backup_key(story):
+    hosts = hosts_with_a_backup(story)
+    old = key_of(hosts[0], "BACKUP_KEY")
+    begin_rotation(hosts, "BACKUP_KEY")
+    take_step(hosts, 1)
+    take_step(hosts, 2)
+    outlast_the_retention(hosts, printed(ROTATE, 4))
+    take_step(hosts, 3)
+    expect(all(old not in key_of(host, "BACKUP_KEY") for host in hosts))
+    restore(hosts)
+    expect_data(hosts)
+
+
+@test
+def the_installed_cluster_replaces_the_keys_of_a_compromised_host(story):
+    first, second, lost = hosts_with_a_backup(story)
+    kept = [first, second]
+    begin_rotation(kept, "CLUSTER_KEY")
+    on_all(kept, rotation_step(3) + "systemctl restart phalanx")
+    first.run("phalanx put color blue -timeout 60s; " + manual.blocks("After a compromise", "users")[1])
+    begin_rotation(kept, "BACKUP_KEY")
+    on_all(kept, rotation_step(2) + "systemctl restart phalanx")
+    expect("all valid" in first.run("phalanx put secret later -timeout 60s; " + printed("Check the backup")))
+    lost.run(f"! phalanx get secret -addr {first.address}:9000 -timeout 1s")
+    expect("wrong key" in lost.run(f"! phalanx backup verify {BUCKET_URL} 2>&1"))
+
+
+@test
+def keys_in_files_go_to_new_hosts_and_rotate(story):
+    first, *others = hosts = installed_hosts(story)
+    write_settings([first], start_bucket(story, first))
+    first.run(printed(KEYS_IN_FILES))
+    for name in "phalanx.env", "CLUSTER_KEY", "BACKUP_KEY":
+        copy(first, f"/etc/phalanx/{name}", others)
+    on_all(others, printed(KEYS_IN_FILES))
+    install(hosts)
+    first.run(printed("Check the backup"))
+    expect("has no CLUSTER_KEY" in first.run(f"! ({printed(ROTATE)}) 2>&1"))
+
+    def distribute(file, name, message):
+        for host in hosts:
+            count = host.log(everything=True).count(message)
+            host.run(f"cp {file} /etc/phalanx/{name}")
+            wait_until(lambda host=host, count=count: host.log(everything=True).count(message) > count, 60, message)
+
+    trust, issue, sign, refuse = manual.blocks("Rotate the key", "tls", "sh(?: run)?")
+    for step in "cp /etc/phalanx/CLUSTER_KEY cluster.key; " + trust, issue + sign, refuse:
+        first.run(step)
+        distribute("cluster.key", "CLUSTER_KEY", "key files reloaded")
+
+    beginning, finish = manual.blocks("Rotate the key", "backup")
+    generate, *steps = beginning.splitlines()
+    first.run("cp /etc/phalanx/BACKUP_KEY backup.key; " + generate)
+    for step in steps:
+        first.run(step)
+        distribute("backup.key", "BACKUP_KEY", "loaded BACKUP_KEY_FILE")
+    outlast_the_retention(hosts, finish)
+    distribute("backup.key", "BACKUP_KEY", "loaded BACKUP_KEY_FILE")
+    expect_data(hosts)
 
 
 if __name__ == "__main__":
