@@ -158,7 +158,7 @@ def statefulset(story):
     force_a_stop(story, node)
 
     for line in manual.commands("Scale up"):
-        eventually(lambda line=line: node.attempt(line).returncode == 0, line)
+        node.run(line)
     expect_serving(node, 5)
     story.say("scale-up to five voters")
 

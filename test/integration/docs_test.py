@@ -129,6 +129,16 @@ def every_alert_links_to_its_section_of_the_runbook(_story):
 
 
 @test
+def secrets_get_a_cluster_key_on_a_machine_without_the_cli(story):
+    """kubectl would store the empty output of a missing command, and a server takes that for no key."""
+    for page in "deployment", "helm":
+        value = re.search(r"kubectl create secret .*CLUSTER_KEY=(.*)", (ROOT / f"docs/{page}.md").read_text())[1]
+        key = subprocess.check_output(["sh", "-c", f"phalanx() {{ return 127; }}; printf %s {value}"], text=True)
+        issued = story.cli("cert", "shop", "-dir", story.directory / page, PHALANX_CLUSTER_KEY=key)
+        expect(issued.status == 0, page, issued)
+
+
+@test
 def make_targets_exist(story):
     helped = subprocess.run(["make", "-s", "-C", str(ROOT), "help-all"], capture_output=True, text=True,
                             check=True).stdout
