@@ -52,29 +52,22 @@ static void abbreviate(const char *text, char ret_text[static SENTENCE_BYTES_MAX
     ret_text[w.len] = '\0';
 }
 
-/* The offset of the last space up to `limit` that follows one of `marks`, or any word if `marks` is
- * NULL. Returns 0 if there is none. */
-static size_t last_break(const char *text, size_t limit, const char *marks) {
-    size_t found = 0;
-    size_t at = word_length(text);
-    while (at <= limit && text[at] == ' ') {
-        if (at > 0 && (!marks || strchr(marks, text[at - 1])))
-            found = at;
-        at += 1 + word_length(text + at + 1);
-    }
-    return found;
-}
-
 static void omit_end(const char *text, char *ret_text, size_t size) {
-    size_t end = last_break(text, size, ";.");
-    if (end == 0)
-        end = last_break(text, size, ":");
-    if (end > 0) {
-        (void)snprintf(ret_text, size, "%.*s", (int)end - 1, text);
-        return;
+    size_t clause_end = 0;
+    size_t word_end = 0;
+    for (size_t at = word_length(text); at <= size && text[at] == ' ';
+         at += 1 + word_length(text + at + 1)) {
+        if (at > 0 && strchr(";.", text[at - 1]))
+            clause_end = at - 1;
+        else if (at < size && text[at + 1] == '(')
+            clause_end = at;
+        if (at + sizeof ELLIPSIS <= size)
+            word_end = at;
     }
-    end = last_break(text, size - sizeof ELLIPSIS, NULL);
-    (void)snprintf(ret_text, size, "%.*s" ELLIPSIS, (int)end, text);
+    if (clause_end >= size * 2 / 3)
+        (void)snprintf(ret_text, size, "%.*s", (int)clause_end, text);
+    else
+        (void)snprintf(ret_text, size, "%.*s" ELLIPSIS, (int)word_end, text);
 }
 
 void sentence_fit(const char *text, char *ret_text, size_t size) {

@@ -12,7 +12,8 @@
  * shortened in these steps, until it fits:
  *
  * 1. Long words, such as host names, get "..." in place of their middle.
- * 2. The last clauses are omitted, from a semicolon or a period on, or else from a colon on.
+ * 2. The last clauses are omitted, from a semicolon, a period or a parenthesis on, if the rest
+ *    fills two thirds of the field. A longer clause usually holds the cause, so its start is kept.
  * 3. The last words are replaced by "...".
  *
  * A command in backquotes is kept whole or omitted whole, because somebody may run it. */

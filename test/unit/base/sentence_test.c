@@ -32,8 +32,18 @@ static void omits_clauses_before_words(void **state) {
     static const char text[] = "there is no quorum: a is alone; b: refused. See the log";
     assert_string_equal(fitted(text, 43), "there is no quorum: a is alone; b: refused");
     assert_string_equal(fitted(text, 42), "there is no quorum: a is alone");
-    assert_string_equal(fitted(text, 30), "there is no quorum");
+    assert_string_equal(fitted(text, 30), "there is no quorum: a is...");
     assert_string_equal(fitted(text, 18), "there is no...");
+}
+
+#define NO_QUORUM "there is no quorum; 10.0.0.1:9000: "
+
+static void keeps_the_start_of_a_long_cause(void **state) {
+    (void)state;
+    static const char text[] = NO_QUORUM "the CA is not trusted by this node (issuer A, subject B)";
+    assert_string_equal(fitted(text, sizeof text - 1),
+                        NO_QUORUM "the CA is not trusted by this node");
+    assert_string_equal(fitted(text, 60), NO_QUORUM "the CA is not trusted...");
 }
 
 static void keeps_or_omits_a_command_whole(void **state) {
@@ -41,7 +51,7 @@ static void keeps_or_omits_a_command_whole(void **state) {
     static const char text[] = "a voter is missing: run `add " HOST "; promote`. Then wait";
     assert_string_equal(fitted(text, sizeof text - 1),
                         "a voter is missing: run `add " HOST "; promote`");
-    assert_string_equal(fitted(text, 105), "a voter is missing");
+    assert_string_equal(fitted(text, 105), "a voter is missing: run...");
 }
 
 static void any_size_gives_valid_utf8(void **state) {
@@ -55,6 +65,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(abbreviates_a_name_only_if_the_text_does_not_fit),
         cmocka_unit_test(omits_clauses_before_words),
+        cmocka_unit_test(keeps_the_start_of_a_long_cause),
         cmocka_unit_test(keeps_or_omits_a_command_whole),
         cmocka_unit_test(any_size_gives_valid_utf8),
     };
