@@ -143,8 +143,8 @@ const struct findings_advice findings__advice[] = {
     {"PhalanxRefusedNodes",
      "shut down the unused nodes that `phalanx members` does not list"},
     {"PhalanxRefusedMessages",
-     "shut down the sender that the node's log names. If that is a member, first run `phalanx "
-     "ok-to-stop NAME`"},
+     "shut down the sender that the node's log names. If that is a member, wait until `phalanx "
+     "ok-to-stop NAME` succeeds"},
     {"PhalanxRegionHoldsQuorum",
      "add a voter in another region before you remove one from this region. In a deliberate "
      "single-region cluster, set NODE_REGION to the zone, or leave it unset"},

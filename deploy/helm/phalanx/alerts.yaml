@@ -492,7 +492,7 @@ groups:
           description: >-
             Messages arrive from another cluster, an old identity or a rolled-back disk. The sender is usually a machine
             that should be decommissioned. Action: shut down the sender that the node's log names. If that is a member,
-            first run `phalanx ok-to-stop NAME`.
+            wait until `phalanx ok-to-stop NAME` succeeds.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxrefusedmessages
       - alert: PhalanxRegionHoldsQuorum
         expr: phalanx_raft_region_holds_quorum == 1 and on(job, namespace, cluster, instance) phalanx_raft_is_leader == 1
