@@ -109,20 +109,42 @@ def a_failover_continues_with_the_next_address(story):
     expect(sh.ok("get", "web") == b"a" and other.ok("scan", "") == b"", service.output())
 
 
-@test
-def an_import_does_not_continue_in_another_cluster(story):
-    server, stranger = story.server().start(), story.server().start()
-    sh, slow_link = Shell(server.address), Balancer(story, server.address, pause_s=0.05)
+def keys_of(server):
+    return Shell(server.address).ok("scan", "", "-keys-only").split()
+
+
+def start_slow_import(story, server, stranger, *flags):
+    """Returns the import of 100 keys, and the link that it uses. Its next addresses are the stranger and the server."""
+    slow_link = Balancer(story, server.address, pause_s=0.05)
     (story.directory / "keys").write_text("".join(f"k{number}\t{100_000 * 'v'}\n" for number in range(100)))
     stranger.pause()  # a new command takes whichever server connects first
-    importing = Background(story, f"{slow_link.address},{stranger.address},{server.address}", "import", "keys")
-    wait_until(lambda: sh.ok("scan", "k5", "-keys-only"), 60, "that some batches are acknowledged")
+    direct_link = Balancer(story, server.address)
+    direct_link.hanging_count = 100
+    addresses = f"{slow_link.address},{stranger.address},{direct_link.address}"
+    importing = Background(story, addresses, "import", "keys", *flags)
+    wait_until(lambda: len(keys_of(server)) > 5, 60, "that some batches are acknowledged")
+    direct_link.hanging_count = 0
     stranger.resume()
-    expect(Shell(stranger.address).ok("scan", "") == b"")
+    expect(keys_of(stranger) == [])
+    return importing, slow_link
+
+
+@test
+def an_import_fails_over_past_another_cluster(story):
+    server, stranger = story.server().start(), story.server().start()
+    importing, slow_link = start_slow_import(story, server, stranger)
     slow_link.unplug(hanging_count=100)
     expect(importing.wait(120) == 0, importing.output())
-    expect(len(sh.ok("scan", "", "-keys-only").split()) == 100, "keys are missing")
-    expect(Shell(stranger.address).ok("scan", "", "-keys-only") == b"")
+    expect(len(keys_of(server)) == 100 and keys_of(stranger) == [])
+
+
+@test
+def an_import_fails_if_only_another_cluster_is_left(story):
+    server, stranger = story.server().start(), story.server().start()
+    importing, _ = start_slow_import(story, server, stranger, "-timeout", "15s")
+    server.kill()
+    expect(importing.wait(120) != 0 and "belongs to another cluster" in importing.output(), importing.output())
+    expect(keys_of(stranger) == [])
 
 
 def register_across_a_replacement(story, other_address):

@@ -224,16 +224,17 @@ static bool is_of_other_cluster(const struct cli_pool *pool, struct rpc_client *
 }
 
 /* Whether a failover may use this new connection; if not, it is closed. A restored cluster has a
- * new ID too, so another cluster remains the last resort. */
+ * new ID too, so another cluster remains the last resort of a command that keeps running. */
 static bool check_cluster(struct cli_pool *pool, struct connection *c,
                           struct rpc_outcome *ret_outcome) {
     struct rpc_outcome reason;
-    if (pool->cluster.id == 0 || outage_ms(pool) >= CLI_FAILOVER_MS ||
-        !cli_pool_has_several(pool) || !is_of_other_cluster(pool, c->client, &reason))
+    bool is_last_resort = keeps_running(pool) && outage_ms(pool) >= CLI_FAILOVER_MS;
+    if (pool->cluster.id == 0 || is_last_resort || !cli_pool_has_several(pool) ||
+        !is_of_other_cluster(pool, c->client, &reason))
         return true;
     *ret_outcome = (struct rpc_outcome){.code = RPC_UNAVAILABLE, .is_not_applied = true};
     memcpy(ret_outcome->detail, reason.detail, sizeof reason.detail);
-    disconnect_for(pool, c, CLI_FAILOVER_MS - least(outage_ms(pool), CLI_FAILOVER_MS));
+    disconnect_for(pool, c, CLI_FAILOVER_MS - outage_ms(pool) % CLI_FAILOVER_MS);
     return false;
 }
 
