@@ -147,6 +147,19 @@ def an_import_fails_if_only_another_cluster_is_left(story):
     expect(keys_of(stranger) == [])
 
 
+@test
+def a_running_import_copies_again_into_a_replaced_target(story):
+    source = Shell(story.server().start().address)
+    Background(story, source.address, "register", "web", "a", *JOB)
+    wait_until(lambda: keys_of(source), 60, "a key with a lease")
+    old = story.server(GRPC_ADDR=f"127.0.0.1:{reserve_port(story)}").start()
+    addresses = f"{old.address},unix://{story.directory}/absent"
+    Background(story, addresses, "import", "-source", source.address, "-follow").wait_for("revision")
+    old.kill()
+    new = story.server(GRPC_ADDR=old.address).start()
+    wait_until(lambda: keys_of(new), 90, "a new copy, because the lease is lost")
+
+
 def register_across_a_replacement(story, other_address):
     old = story.server(GRPC_ADDR=f"127.0.0.1:{reserve_port(story)}").start()
     sh = Shell(old.address)

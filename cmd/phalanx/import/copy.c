@@ -36,6 +36,8 @@ enum cli_exit cli_copy_init(struct cli_copy *copy, const struct cli_flags *flags
     copy->batch = cli_batch_new(caller, command, &copy->progress);
     copy->reader = cli_caller_new_beside(caller, flags);
     CHECK(copy->reader != NULL); /* the addresses are those of `caller` */
+    if (flags->follows)
+        cli_caller_set_use(copy->reader, RPC_USE_TRANSFERS);
     return cli_leases_init(&copy->leases, caller, command);
 }
 
