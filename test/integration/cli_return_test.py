@@ -113,16 +113,20 @@ def keys_of(server):
     return Shell(server.address).ok("scan", "", "-keys-only").split()
 
 
-def start_slow_import(story, server, stranger, *flags):
-    """Returns the import of 100 keys, and the link that it uses. Its next addresses are the stranger and the server."""
-    slow_link = Balancer(story, server.address, pause_s=0.05)
+def start_import(story, server, addresses, *flags):
     (story.directory / "keys").write_text("".join(f"k{number}\t{100_000 * 'v'}\n" for number in range(100)))
+    importing = Background(story, addresses, "import", "keys", *flags)
+    wait_until(lambda: len(keys_of(server)) > 5, 60, "that some batches are acknowledged")
+    return importing
+
+
+def start_slow_import(story, server, stranger, *flags):
+    """Returns the import, and the link that it uses. Its next addresses are the stranger and the server."""
+    slow_link = Balancer(story, server.address, pause_s=0.05)
     stranger.pause()  # a new command takes whichever server connects first
     direct_link = Balancer(story, server.address)
     direct_link.hanging_count = 100
-    addresses = f"{slow_link.address},{stranger.address},{direct_link.address}"
-    importing = Background(story, addresses, "import", "keys", *flags)
-    wait_until(lambda: len(keys_of(server)) > 5, 60, "that some batches are acknowledged")
+    importing = start_import(story, server, f"{slow_link.address},{stranger.address},{direct_link.address}", *flags)
     direct_link.hanging_count = 0
     stranger.resume()
     expect(keys_of(stranger) == [])
@@ -145,6 +149,16 @@ def an_import_fails_if_only_another_cluster_is_left(story):
     server.kill()
     expect(importing.wait(120) != 0 and "belongs to another cluster" in importing.output(), importing.output())
     expect(keys_of(stranger) == [])
+
+
+@test
+def an_import_fails_if_a_load_balancer_moves_it_to_another_cluster(story):
+    server, stranger = story.server().start(), story.server().start()
+    balancer = Balancer(story, server.address, pause_s=0.05)
+    importing = start_import(story, server, balancer.address)
+    balancer.targets, balancer.pause_s = [stranger.address], 0.01
+    server.kill()
+    expect(importing.wait(120) == 1 and "the last keys went to cluster" in importing.output(), importing.output())
 
 
 @test

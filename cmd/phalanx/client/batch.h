@@ -24,7 +24,9 @@ struct cli_batch {
     struct cli_caller *caller;
     const char *command;
     struct cli_progress *progress;
-    uint64_t sent; /* changes that were carried out */
+    uint64_t sent;       /* changes that were carried out */
+    uint64_t cluster_id; /* which has carried them out; 0: any cluster may take the next ones */
+    bool has_changed_cluster; /* a send has failed, because another cluster took it */
     size_t op_count;
     size_t bytes; /* of their keys and values */
     bool has_queued;

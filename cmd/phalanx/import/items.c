@@ -176,6 +176,7 @@ static enum cli_exit import_items(void *context, struct cli_caller *caller) {
     import->is_unfinished =
         code != RPC_OK && code != RPC_INVALID_ARGUMENT &&
         (items.batch->sent > 0 || code == RPC_RESOURCE_EXHAUSTED || end == CLI_EXIT_UNKNOWN);
+    import->is_unfinished |= items.batch->has_changed_cluster;
     cli_batch_free(items.batch);
     free(items.line);
     (void)fclose(items.in); /* it was only read */
