@@ -71,8 +71,7 @@ static bool log_in(struct cli_login *login, struct rpc_client *client, uint64_t 
 bool cli_login_use(struct cli_login *login, struct rpc_client *client, uint64_t timeout_ms,
                    struct rpc_outcome *ret_outcome) {
     bool is_done = login->is_done || log_in(login, client, timeout_ms, ret_outcome);
-    if (is_done)
-        rpc_client_set_token(client, login->token);
+    rpc_client_set_token(client, login->token);
     return is_done;
 }
 
