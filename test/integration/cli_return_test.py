@@ -158,20 +158,29 @@ def an_import_fails_if_a_load_balancer_moves_it_to_another_cluster(story):
     importing = start_import(story, server, balancer.address)
     balancer.targets, balancer.pause_s = [stranger.address], 0.01
     server.kill()
-    expect(importing.wait(120) == 1 and "the last keys went to cluster" in importing.output(), importing.output())
+    expect(importing.wait(120) == 1 and "the target has changed" in importing.output(), importing.output())
 
 
 @test
-def a_running_import_copies_again_into_a_replaced_target(story):
+def a_running_import_outlasts_a_restart_of_its_target_but_deletes_nothing_in_another_cluster(story):
     source = Shell(story.server().start().address)
-    Background(story, source.address, "register", "web", "a", *JOB)
+    Background(story, source.address, "register", "web", "a", *JOB)  # the loss of its lease causes a new copy
     wait_until(lambda: keys_of(source), 60, "a key with a lease")
-    old = story.server(GRPC_ADDR=f"127.0.0.1:{reserve_port(story)}").start()
-    addresses = f"{old.address},unix://{story.directory}/absent"
-    Background(story, addresses, "import", "-source", source.address, "-follow").wait_for("revision")
-    old.kill()
-    new = story.server(GRPC_ADDR=old.address).start()
-    wait_until(lambda: keys_of(new), 90, "a new copy, because the lease is lost")
+    target = story.server(GRPC_ADDR=f"127.0.0.1:{reserve_port(story)}").start()
+    addresses = f"{target.address},unix://{story.directory}/absent"
+    importing = Background(story, addresses, "import", "-source", source.address, "-follow").wait_for("revision")
+    target.kill()
+    target.start()
+    source.ok("put", "after", "the restart")
+    wait_until(lambda: b"after" in keys_of(target), 60, "that the import continues")
+    stranger = story.server().start()
+    Shell(stranger.address).ok("put", "unrelated", "v")
+    for server in target, stranger:
+        server.terminate()
+    stranger.settings["GRPC_ADDR"] = target.address
+    stranger.start()
+    expect(importing.wait(120) == 1 and "the target has changed" in importing.output(), importing.output())
+    expect(b"unrelated" in keys_of(stranger))
 
 
 def register_across_a_replacement(story, other_address):

@@ -98,13 +98,12 @@ enum cli_exit cli_batch_commit(struct cli_caller *caller, const char *command,
     }
 }
 
-/* A failover cannot always ask a server for its cluster first, as behind a load balancer. */
-static enum cli_exit check_cluster(struct cli_batch *batch, const char *command, uint64_t id) {
+enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, uint64_t id) {
     batch->has_changed_cluster = batch->cluster_id != 0 && id != batch->cluster_id;
     if (batch->has_changed_cluster) {
-        cli_error("%s: the last keys went to cluster %016" PRIx64
-                  ", and the earlier ones to %016" PRIx64 "; check -addr, and import again",
-                  command, id, batch->cluster_id);
+        cli_error("%s: the target has changed from cluster %016" PRIx64 " to %016" PRIx64
+                  ", and each may have a part of the keys; check -addr, and import again",
+                  batch->command, batch->cluster_id, id);
         return CLI_EXIT_ERROR;
     }
     batch->cluster_id = id;
@@ -126,7 +125,7 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
     if (end == CLI_EXIT_OK) {
         batch->sent += batch->op_count;
         cli_progress_add(batch->progress, batch->op_count, batch->bytes);
-        end = check_cluster(batch, command, response.cluster_id);
+        end = cli_batch_check_cluster(batch, response.cluster_id);
     }
     forget(batch);
     return end;

@@ -24,9 +24,9 @@ struct cli_batch {
     struct cli_caller *caller;
     const char *command;
     struct cli_progress *progress;
-    uint64_t sent;       /* changes that were carried out */
-    uint64_t cluster_id; /* which has carried them out; 0: any cluster may take the next ones */
-    bool has_changed_cluster; /* a send has failed, because another cluster took it */
+    uint64_t sent;            /* changes that were carried out */
+    uint64_t cluster_id;      /* of the target; 0: not known yet */
+    bool has_changed_cluster; /* cli_batch_check_cluster() has failed */
     size_t op_count;
     size_t bytes; /* of their keys and values */
     bool has_queued;
@@ -45,6 +45,10 @@ void cli_batch_free(struct cli_batch *batch); /* what was not sent is forgotten 
  * cli_caller_etcd(). */
 enum cli_exit cli_batch_add(struct cli_batch *batch, const struct kv_op *ops, size_t count);
 enum cli_exit cli_batch_send(struct cli_batch *batch);
+
+/* Fails with a line on stderr if a response of the target names another cluster than the first one
+ * did. A failover cannot always prevent that, as behind a load balancer. Each send checks this. */
+enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, uint64_t id);
 
 /* Send a transaction that may be repeated. If the store is full, it waits beyond the timeout for as
  * long as compactions free space. As cli_caller_etcd(). */

@@ -152,7 +152,6 @@ static enum cli_exit copy_all(struct mirror *mirror) {
 /* Copies until all is there, or a failure will not pass. While nothing has been copied yet, servers
  * that do not answer count as one: their addresses may be wrong. */
 static enum cli_exit copy_again(struct mirror *mirror, bool waits) {
-    mirror->copy.batch->cluster_id = 0; /* a whole copy also suits a restored target */
     enum cli_exit end = copy_all(mirror);
     while (end != CLI_EXIT_OK && signals == 0) {
         bool is_compacted = cli_caller_code(mirror->source) == RPC_OUT_OF_RANGE;

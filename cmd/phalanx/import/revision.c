@@ -27,6 +27,8 @@ enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revis
     const struct kv_request any = {.operation = KV_RANGE, .range.span.key = kv_smallest_key()};
     struct kv_response response;
     enum cli_exit end = cli_caller_etcd(copy->reader, copy->command, &any, NULL, true, &response);
+    if (end == CLI_EXIT_OK)
+        end = cli_batch_check_cluster(copy->batch, response.cluster_id);
     if (end != CLI_EXIT_OK || response.revision >= source_revision)
         return end;
     /* A merge keeps the history of the cluster's own keys. */
