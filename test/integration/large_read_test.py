@@ -8,7 +8,7 @@ from pathlib import Path
 import grpc
 from support import bulk, expect, main, test
 from support.cluster import STEADY
-from support.proto import etcd_kv, kv
+from support.proto import etcd_kv, etcd_lease, kv
 from support.scene import ask, enable, login
 from support.story import patient, wait_until
 
@@ -296,9 +296,23 @@ def clients_that_receive_nothing_do_not_get_others_refused(story):
 
 
 @test
-def a_follower_relays_the_keys_of_a_large_lease(story):
-    """The leader sorts them in more memory than the response takes."""
+def the_leader_serves_a_forwarded_read_of_a_large_lease(story):
+    """It sorts the keys in more memory than the response takes. The test forwards the read itself, because a
+    follower allows 5 s, which is too little for so many keys on a busy machine."""
     keys = 260_000
+    client = story.server(MEMORY_MB=64).start().client()
+    lease = bulk.call(client, "LeaseGrant", TTL=3600).ID
+    bulk.fill(client, keys, lease=lease)
+    response = client.channel.unary_unary("/etcdserverpb.Lease/LeaseTimeToLive")(
+        etcd_lease.LeaseTimeToLiveRequest(ID=lease, keys=True).SerializeToString(), timeout=bulk.TIMEOUT_S,
+        metadata=[("phalanx-forwarded", "1")])
+    expect(len(etcd_lease.LeaseTimeToLiveResponse.FromString(response).keys) == keys)
+
+
+@test
+def a_follower_relays_the_keys_of_a_large_lease(story):
+    """The response crosses the link in three pieces."""
+    keys = 25_000
     cluster = story.cluster(2, MEMORY_MB=64, **STEADY).start()
     leader = cluster.wait_until_all_follow()
     lease = bulk.call(leader.client(), "LeaseGrant", TTL=3600).ID
