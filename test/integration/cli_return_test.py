@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A running command stays in its cluster when it fails over, and when it returns to its first address."""
+import re
 import time
 
 from support import expect, main, membership, test
@@ -181,6 +182,8 @@ def a_running_import_outlasts_a_restart_of_its_target_but_deletes_nothing_in_ano
     stranger.start()
     expect(importing.wait(120) == 1 and "the target has changed" in importing.output(), importing.output())
     expect(b"unrelated" in keys_of(stranger))
+    grants = re.findall(r'grpc_server_handled_total.*"LeaseGrant".* [1-9].*', stranger.http("/metrics")[1])
+    expect(not grants, grants)
 
 
 def register_across_a_replacement(story, other_address):

@@ -5,7 +5,8 @@ import os
 import signal
 import subprocess
 
-from support import expect, main, test
+from support import bulk, expect, main, test
+from support.background import Background
 from support.cluster import Port
 from support.links import Links
 from support.shell import PRECONDITION, USAGE, Shell
@@ -112,25 +113,43 @@ def goes_on_after_a_restart_of_either_side_and_a_compaction(story):
     expect(target.ok("export") == source.ok("export") == b"b\t1\nc\t1\nd\t1\n")
 
 
-@test
-def begins_again_when_the_revision_that_it_reads_is_compacted(story):
-    server, new = story.server().start(), story.server().start()
-    source, target = Shell(server.address), Shell(new.address)
-    fill(source, story, 6000)
+def import_across_a_compaction(story, source, target, meanwhile=lambda: None):
+    """Returns the import's exit code and messages."""
+    fill(Shell(source.address), story, 6000)
     links = Links()
     story.at_end(links.end)
-    port = links.lead_to("target", new.address.rpartition(":")[2], source="import")
+    port = links.lead_to("target", target.address.rpartition(":")[2], source="import")
     links.drop_large_packets(["import"], ["target"])  # the import waits at its first batch, with pages left to read
-    process = subprocess.Popen([CLI, "import", "-source", server.address, "-addr", f"127.0.0.1:{port}",
-                                "-timeout", "300s"], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-    story.at_end(process.kill)
-    # fill() and the check of the target read once each. The next page fixes the revision of the copy.
-    wait_until(lambda: server.metric("etcd_mvcc_range_total") >= 4, 60, "the first pages of the copy")
-    source.ok("compact", str(server.put("again", "and again").revision))
+    importing = Background(story, f"127.0.0.1:{port}", "import", "-source", source.address, "-timeout", "300s")
+    # fill(), the check of the target and the source's revision take one read each. Then the copy's pages follow.
+    wait_until(lambda: source.metric("etcd_mvcc_range_total") >= 5, 60, "the first pages of the copy")
+    Shell(source.address).ok("compact", str(source.put("again", "and again").revision))
+    meanwhile()
     links.heal(["import"], ["target"])
-    _, said = process.communicate(timeout=300)
-    expect(process.returncode == 0 and "has compacted" in said, said)
-    expect(target.ok("export") == source.ok("export"))
+    wait_until(lambda: importing.poll() is not None or importing.output().count("has compacted") > 1, 100,
+               "that the import ends")
+    expect(importing.output().count("has compacted") == 1, importing.output())
+    return importing.returncode, importing.output()
+
+
+@test
+def begins_again_when_the_revision_that_it_reads_is_compacted(story):
+    source, target = story.server().start(), story.server().start()
+    status, said = import_across_a_compaction(story, source, target)
+    expect(status == 0, said)
+    expect(Shell(target.address).ok("export") == Shell(source.address).ok("export"))
+
+
+@test
+def fails_if_the_target_refuses_the_copy_after_a_compaction(story):
+    servers = story.server().start(), story.server().start()
+
+    def grant_the_same_lease():
+        for server in servers:
+            bulk.call(server.client(), "LeaseGrant", ID=7, TTL=3600)
+
+    status, said = import_across_a_compaction(story, *servers, grant_the_same_lease)
+    expect(status != 0 and "lease already exists" in said, status, said)
 
 
 @test

@@ -46,6 +46,8 @@ void cli_copy_close(struct cli_copy *copy);
 /* Whether the source may be copied into the cluster. Changes nothing. As cli_caller_etcd().
  * CLI_EXIT_PRECONDITION: CLI_COPY_ALONE has found another key. */
 enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source *source);
+/* Fails if the target has become another cluster (revision.c). As cli_caller_etcd(). */
+enum cli_exit cli_copy_check_cluster(struct cli_copy *copy);
 /* Raise the cluster's revision if it is below the source's (revision.c). As cli_caller_etcd(). */
 enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision);
 /* As cli_caller_etcd(). */

@@ -34,6 +34,7 @@ struct mirror {
     uint64_t answers;     /* of all watches so far */
     enum cli_exit failed; /* the cluster or the source refuses a request; or CLI_EXIT_OK */
     bool must_copy;       /* changes alone do not make the cluster equal any more */
+    bool is_compacted;    /* the source no longer has the revision that the copy was reading */
     bool is_over;
 };
 
@@ -60,6 +61,8 @@ static enum cli_exit hold_lease(struct mirror *mirror, int64_t id) {
     if (id == 0 || cli_leases_holds(&mirror->copy.leases, id))
         return CLI_EXIT_OK;
     enum cli_exit end = cli_caller_etcd(mirror->asker, "import", &request, NULL, true, &response);
+    if (end == CLI_EXIT_OK && mirror->copy.leases.has_lost) /* another cluster lacks them all */
+        end = cli_copy_check_cluster(&mirror->copy);
     if (end != CLI_EXIT_OK || response.ttl_s <= 0)
         return end;
     return cli_leases_hold(&mirror->copy.leases, id, response.granted_ttl_s);
@@ -123,14 +126,17 @@ static enum cli_exit rewind_source(void *context) {
 static enum cli_exit next_in_source(void *context, const struct kv_item **ret_item) {
     struct mirror *mirror = context;
     enum cli_exit end = cli_pager_next(&mirror->pager, ret_item);
+    mirror->is_compacted = cli_caller_code(mirror->source) == RPC_OUT_OF_RANGE;
     return end == CLI_EXIT_OK && *ret_item != NULL ? hold_lease(mirror, (*ret_item)->lease) : end;
 }
 
 static enum cli_exit copy_all(struct mirror *mirror) {
     const struct cli_copy_source source = {mirror, rewind_source, next_in_source};
     struct cli_copy *copy = &mirror->copy;
-    copy->leases.has_lost = false;
-    enum cli_exit end = cli_copy_check(copy, &source);
+    copy->leases.has_lost = mirror->is_compacted = false;
+    enum cli_exit end = cli_copy_check_cluster(copy);
+    if (end == CLI_EXIT_OK)
+        end = cli_copy_check(copy, &source);
     bool is_allowed = end == CLI_EXIT_OK;
     if (end == CLI_EXIT_OK)
         end = compare_leases(mirror);
@@ -154,10 +160,9 @@ static enum cli_exit copy_all(struct mirror *mirror) {
 static enum cli_exit copy_again(struct mirror *mirror, bool waits) {
     enum cli_exit end = copy_all(mirror);
     while (end != CLI_EXIT_OK && signals == 0) {
-        bool is_compacted = cli_caller_code(mirror->source) == RPC_OUT_OF_RANGE;
-        if (!is_compacted && !(waits && cli_exit_is_outage(end)))
+        if (!mirror->is_compacted && !(waits && cli_exit_is_outage(end)))
             break;
-        if (is_compacted)
+        if (mirror->is_compacted)
             cli_error("import: the source has compacted that revision: the remaining keys come "
                       "from a newer one");
         end = copy_all(mirror);

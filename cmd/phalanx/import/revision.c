@@ -23,12 +23,22 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
         ret_outcome->code = RPC_OK;
 }
 
-enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision) {
+static enum cli_exit read_header(struct cli_copy *copy, struct cli_caller *caller,
+                                 struct kv_response *ret_header) {
     const struct kv_request any = {.operation = KV_RANGE, .range.span.key = kv_smallest_key()};
+    enum cli_exit end = cli_caller_etcd(caller, copy->command, &any, NULL, true, ret_header);
+    return end == CLI_EXIT_OK ? cli_batch_check_cluster(copy->batch, ret_header->cluster_id) : end;
+}
+
+/* A request of the reader would free the page that a running copy compares. */
+enum cli_exit cli_copy_check_cluster(struct cli_copy *copy) {
     struct kv_response response;
-    enum cli_exit end = cli_caller_etcd(copy->reader, copy->command, &any, NULL, true, &response);
-    if (end == CLI_EXIT_OK)
-        end = cli_batch_check_cluster(copy->batch, response.cluster_id);
+    return read_header(copy, copy->batch->caller, &response);
+}
+
+enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision) {
+    struct kv_response response;
+    enum cli_exit end = read_header(copy, copy->reader, &response);
     if (end != CLI_EXIT_OK || response.revision >= source_revision)
         return end;
     /* A merge keeps the history of the cluster's own keys. */
