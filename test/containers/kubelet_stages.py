@@ -157,8 +157,8 @@ def statefulset(story):
     update_under_writes(story, node)
     force_a_stop(story, node)
 
-    for line in manual.commands("Scale up"):
-        node.run(line)
+    for _ in range(2):  # an operator may repeat the step
+        node.run(manual.blocks("Scale up")[0])
     expect_serving(node, 5)
     story.say("scale-up to five voters")
 

@@ -110,7 +110,8 @@ def a_cluster_with_peers_is_restored_after_a_host_was_replaced(story):
     hosts = [first, second, new]
     on_all(hosts, printed(CHANGE_PEERS))
     start([new])
-    first.run(printed(CHANGE_PEERS, 1))
+    for _ in range(2):  # an operator may repeat the step
+        first.run(printed(CHANGE_PEERS, 1))
     on_all(hosts, printed("Rolling restart"))
     restore(hosts)
     expect_data(hosts)
