@@ -169,7 +169,7 @@ const struct setting settings__table[SETTING_COUNT] = {
         SWITCH(shows_keys)},
     [SETTING_DEBUG_HOSTS] = {"DEBUG_HOSTS", "", NULL, "additional Host headers that DEBUG_ADDR accepts",
         TEXT(debug_hosts), RULE(settings__is_hosts, "up to 16 host names, comma-separated")},
-    [SETTING_DEBUG_PAGES] = {"DEBUG_PAGES", NULL, "on", "serve the dashboard; off if CLUSTER_KEY is set",
+    [SETTING_DEBUG_PAGES] = {"DEBUG_PAGES", NULL, "on", "serve the dashboard; default off with CLUSTER_KEY",
         SWITCH(has_debug_pages)},
     [SETTING_LEASE_READS] = {"LEASE_READS", "on", NULL, "serve linearizable reads from the leader lease",
         SWITCH(uses_lease_reads)},
