@@ -88,7 +88,7 @@ def deletes_more_keys_than_a_transaction_takes(story):
     sh.ok("import", "-timeout", "60s", stdin="".join(f"{i}\t\n" for i in range(count)).encode())
     said = sh.ok("delete", "-prefix", "", "-timeout", "60s")
     expect(said.endswith(b" %d keys\n" % count), said)
-    sh.fails(NOT_FOUND, "delete", "-prefix", "")
+    sh.fails(NOT_FOUND, "delete", "-prefix", "", "-timeout", "60s")
 
 
 if __name__ == "__main__":

@@ -311,14 +311,16 @@ def the_leader_serves_a_forwarded_read_of_a_large_lease(story):
 
 @test
 def a_follower_relays_the_keys_of_a_large_lease(story):
-    """The response crosses the link in three pieces."""
-    keys = 25_000
+    """The response has as many bytes as the previous test's, in fewer keys."""
+    keys = [bulk.key(number) * 100 for number in range(3200)]
     cluster = story.cluster(2, MEMORY_MB=64, **STEADY).start()
     leader = cluster.wait_until_all_follow()
-    lease = bulk.call(leader.client(), "LeaseGrant", TTL=3600).ID
-    bulk.fill(leader.client(), keys, lease=lease)
+    client = leader.client()
+    lease = bulk.call(client, "LeaseGrant", TTL=3600).ID
+    for at in range(0, len(keys), 100):
+        bulk.call(client, "Txn", success=[{"request_put": {"key": key, "lease": lease}} for key in keys[at:at + 100]])
     follower = next(node for node in cluster if node is not leader)
-    expect(len(bulk.call(follower.client(), "LeaseTimeToLive", ID=lease, keys=True).keys) == keys)
+    expect(bulk.call(follower.client(), "LeaseTimeToLive", ID=lease, keys=True).keys == keys)
 
 
 if __name__ == "__main__":
