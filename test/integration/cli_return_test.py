@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A running command stays in its cluster when it fails over, and when it returns to its first address."""
 import re
+import signal
 import time
 
 from support import expect, main, membership, test
@@ -114,6 +115,10 @@ def keys_of(server):
     return Shell(server.address).ok("scan", "", "-keys-only").split()
 
 
+def has_received(server, method):
+    return re.search(rf'grpc_server_started_total.*"{method}".* [1-9]', server.http("/metrics")[1])
+
+
 def start_import(story, server, addresses, *flags):
     (story.directory / "keys").write_text("".join(f"k{number}\t{100_000 * 'v'}\n" for number in range(100)))
     importing = Background(story, addresses, "import", "keys", *flags)
@@ -182,8 +187,38 @@ def a_running_import_outlasts_a_restart_of_its_target_but_deletes_nothing_in_ano
     stranger.start()
     expect(importing.wait(120) == 1 and "the target has changed" in importing.output(), importing.output())
     expect(b"unrelated" in keys_of(stranger))
-    grants = re.findall(r'grpc_server_handled_total.*"LeaseGrant".* [1-9].*', stranger.http("/metrics")[1])
-    expect(not grants, grants)
+    expect(not has_received(stranger, "LeaseGrant"))
+
+
+def lose_a_lease_while_the_source_is_down(story, is_target_replaced):
+    """Returns a running import that has noticed the loss, and the server at its target's address."""
+    source, target = (story.server(GRPC_ADDR=f"127.0.0.1:{reserve_port(story)}").start() for _ in range(2))
+    Background(story, source.address, "register", "web", "a", *JOB)
+    wait_until(lambda: keys_of(source), 60, "a key with a lease")
+    importing = Background(story, target.address, "import", "-source", source.address, "-follow").wait_for("revision")
+    source.kill()
+    importing.send_signal(signal.SIGSTOP)
+    wait_until(lambda: not keys_of(target), 60, "that the lease expires")
+    target.kill()
+    target = (story.server(GRPC_ADDR=target.address) if is_target_replaced else target).start()
+    importing.send_signal(signal.SIGCONT)
+    wait_until(lambda: has_received(target, "LeaseKeepAlive"), 60, "the import's next renewal")
+    source.start()
+    return importing, target
+
+
+@test
+def a_running_import_grants_a_lost_lease_again(story):
+    importing, target = lose_a_lease_while_the_source_is_down(story, is_target_replaced=False)
+    wait_until(lambda: keys_of(target) == [b"web"], 60, "that the key is copied again")
+    expect(has_received(target, "LeaseGrant") and importing.poll() is None, importing.output())
+
+
+@test
+def a_running_import_grants_no_lost_lease_in_another_cluster(story):
+    importing, stranger = lose_a_lease_while_the_source_is_down(story, is_target_replaced=True)
+    expect(importing.wait(120) == 1 and "the target has changed" in importing.output(), importing.output())
+    expect(not has_received(stranger, "LeaseGrant"))
 
 
 def register_across_a_replacement(story, other_address):
