@@ -80,6 +80,7 @@ struct lifecycle_fence {
     uint64_t sealed_at_ms;
     uint64_t successor_id; /* the cluster that was restored with that seal; 0: none is archived */
     bool is_overruled;     /* this cluster was restored, and its source has objected in time */
+    bool lacks_folder;     /* the archive has only its source, so no withdrawal lifts a seal */
 };
 
 struct lifecycle_service {

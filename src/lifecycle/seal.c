@@ -117,6 +117,10 @@ static void explain_seal(const struct lifecycle *l, char text[static NODE_SEAL_T
                    "If its successor " ID " is running, join it: start each node once with "
                    "--rejoin, which sets this data aside. To keep this data, run `phalanx recover`",
                    fence->successor_id);
+    else if (fence->lacks_folder)
+        SAY_SEALED(text, "Its folder is not in BACKUP_URL. If it has never accepted a write and no "
+                         "other cluster is running, start these nodes on new data directories to "
+                         "restore again");
     else if (fence->seal.rank != 0)
         SAY_SEALED(text,
                    "The backup holds no restored cluster. If none is running, lift the seal with "
@@ -246,6 +250,7 @@ static struct lifecycle_fence find_fence(const struct lifecycle *l,
         fence = fence_of(l, survey, lifecycle__archived(survey, from->cluster_id), from->seal);
     fence.is_overruled =
         own && own->is_overruled && !own->has_facts && !PLANTED(objection_is_ignored);
+    fence.lacks_folder = !own && from->seal != 0 && lifecycle__archived(survey, from->cluster_id);
     return fence;
 }
 

@@ -22,6 +22,7 @@ phalanx_test(bootstrap/the_later_of_two_restores_wins sim bootstrap-sim --story 
 phalanx_test(bootstrap/a_drill_stays_one_under_a_new_key sim bootstrap-sim --story --seed 7389)
 phalanx_test(bootstrap/a_cut_off_joiner_stays sim bootstrap-sim --story --seed 697)
 phalanx_test(bootstrap/an_operator_resolves_an_abandoned_seal sim bootstrap-sim --story --seed 261655649)
+phalanx_test(bootstrap/an_operator_resolves_a_seal_without_a_folder sim bootstrap-sim --story --seed 20900334)
 phalanx_test(bootstrap/a_joiner_that_leads_knows_the_source sim bootstrap-sim --story --seed 3575121563)
 phalanx_test(bootstrap/joiners_without_the_founder_know_the_source sim bootstrap-sim --story --seed 981409837)
 

@@ -86,6 +86,27 @@ static void a_later_restore_seals_too(void **unused) {
     assert_int_equal(writes(), NODE_WRITES_SEALED);
 }
 
+static void a_restored_cluster_advises_unseal_only_if_it_has_a_folder(void **unused) {
+    (void)unused;
+    const uint8_t source[25] = {LOST, [16] = 1};
+    given_archived_member();
+    copy(&node.notes[LIFECYCLE_NOTE_SOURCE], bytes_of(source, sizeof source));
+    node.archive[0] = (struct node_archived){.activity = {LOST}, .seal = 2};
+    start();
+    for (uint64_t seal = 0; seal <= 2; seal++) {
+        node.archive[0].seal = seal;
+        elapse(LONG_MS);
+        assert_int_equal(writes(), NODE_WRITES_SEALED);
+        assert_waits_for("on new data directories to restore again");
+    }
+    node.archive[node.archive_count++] = (struct node_archived){.activity = {CLUSTER}};
+    elapse(LONG_MS);
+    assert_waits_for("phalanx backup unseal $BACKUP_URL 0000000000000002");
+    node.archive_count = 0; /* another archive */
+    elapse(LONG_MS);
+    assert_waits_for("Keep its data");
+}
+
 static void a_seal_is_reported_only_once_it_is_durable(void **unused) {
     (void)unused;
     given_archived_member();
@@ -285,6 +306,7 @@ int main(void) {
         TEST(a_cluster_that_was_recovered_from_a_sealed_one_outlives_it),
         TEST(a_hold_reads_before_it_writes_and_ends_only_after_both),
         TEST(a_later_restore_seals_too),
+        TEST(a_restored_cluster_advises_unseal_only_if_it_has_a_folder),
         TEST(a_seal_is_reported_only_once_it_is_durable),
         TEST(a_restore_gives_way_to_an_objection_unless_it_has_served),
         TEST(a_running_cluster_withdraws_its_seal_whatever_the_clocks_say),
