@@ -118,9 +118,8 @@ static void explain_seal(const struct lifecycle *l, char text[static NODE_SEAL_T
                    "--rejoin, which sets this data aside. To keep this data, run `phalanx recover`",
                    fence->successor_id);
     else if (fence->lacks_folder)
-        SAY_SEALED(text, "Its folder is not in BACKUP_URL. If it has never accepted a write and no "
-                         "other cluster is running, start these nodes on new data directories to "
-                         "restore again");
+        SAY_SEALED(text, "Check BACKUP_URL, which lacks its folder. If it never accepted a write "
+                         "and no other cluster runs, start these nodes on new data directories");
     else if (fence->seal.rank != 0)
         SAY_SEALED(text,
                    "The backup holds no restored cluster. If none is running, lift the seal with "

@@ -97,7 +97,7 @@ static void a_restored_cluster_advises_unseal_only_if_it_has_a_folder(void **unu
         node.archive[0].seal = seal;
         elapse(LONG_MS);
         assert_int_equal(writes(), NODE_WRITES_SEALED);
-        assert_waits_for("on new data directories to restore again");
+        assert_waits_for("lacks its folder. If it never accepted a write");
     }
     node.archive[node.archive_count++] = (struct node_archived){.activity = {CLUSTER}};
     elapse(LONG_MS);
