@@ -98,6 +98,7 @@ static void a_restored_cluster_advises_unseal_only_if_it_has_a_folder(void **unu
         elapse(LONG_MS);
         assert_int_equal(writes(), NODE_WRITES_SEALED);
         assert_waits_for("lacks its folder. If it never accepted a write");
+        assert_waits_for("no other cluster runs, start these nodes on new data directories");
     }
     node.archive[node.archive_count++] = (struct node_archived){.activity = {CLUSTER}};
     elapse(LONG_MS);
