@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """`phalanx push` writes a folder in one revision, or not at all."""
-import concurrent.futures
 import os
 
 import support.proto  # noqa: F401 - configures gRPC before its first import
 from support import expect, main, test
 from support.keyed import OLD, Nodes, ask
 from support.preload import preloading
+from support.relay import Relay
 from support.shell import ERROR, OK, PRECONDITION, USAGE, run
 from support.undo import Operator
 
@@ -128,34 +128,10 @@ def the_servers_limit_refuses_a_push_and_splits_an_undo(story):
     expect(sh.keys() == before)
 
 
-class Relay(grpc.GenericRpcHandler):
-    """Forwards calls to a server. `interfere(send, context)` handles the next transaction."""
-
-    def __init__(self, story, address):
-        self.channel, self.interfere = grpc.insecure_channel(address), None
-        server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), handlers=[self])
-        self.address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
-        server.start()
-        story.at_end(lambda: server.stop(None))
-
-    def service(self, details):
-        def forward(request, context):
-            def send():
-                return self.channel.unary_unary(details.method)(request)
-            try:
-                if not (details.method.endswith("/Txn") and self.interfere):
-                    return send()
-                interfere, self.interfere = self.interfere, None
-                return interfere(send, context)
-            except grpc.RpcError as error:
-                return context.abort(error.code(), error.details())
-        return grpc.unary_unary_rpc_method_handler(forward)
-
-
 @test
 def a_change_after_the_read_stops_the_whole_push(story):
     sh, folder = start(story)
-    relay = Relay(story, sh.address)
+    relay = Relay(story, sh.address, "Txn")
     names = [f"{n:03}" for n in range(200)]
     sh.ok("push", write(folder, dict.fromkeys([*names, "same"], b"old")), "app/")
     push = ("push", write(folder, dict.fromkeys([*names, "new"], b"pushed")), "app/", "-addr", relay.address)
@@ -282,7 +258,7 @@ def a_split_push_deletes_a_renamed_file_only_after_it_has_written_the_new_one(st
 @test
 def a_split_push_that_stops_midway_says_so(story):
     sh, folder = start(story)
-    relay = Relay(story, sh.address)
+    relay = Relay(story, sh.address, "Txn")
     relay.interfere = lambda send, _: (send(), sh.ok("put", "app/0", "theirs"))[0]
     push = "push", write(folder, {str(n): b"1" for n in range(4001)}), "app", "-split", "-addr", relay.address
     status, _, err = sh(*push)
