@@ -6,6 +6,8 @@ import threading
 
 from support import expect, main, test
 from support.cluster import STEADY
+from support.proto import cluster as cluster_proto
+from support.relay import Relay
 from support.shell import NOT_FOUND, OK, PRECONDITION, UNAVAILABLE, UNKNOWN, Shell
 from support.story import wait_until
 
@@ -196,6 +198,26 @@ def hands_leadership_over(story):
     after = cluster.wait_until_all_follow()
     expect(after is not before and told == f"{after.name} leads\n", told, after.name)
     expect(sh.ok("transfer-leader", after.name, *PATIENCE) == told.encode(), "it leads already")
+
+
+def without_leader(send, _context):
+    """The list of a member that has voted, but has not yet heard from the winner."""
+    response = cluster_proto.ListMembersResponse.FromString(send())
+    response.ClearField("leader")
+    for member in response.members:
+        member.is_leader = False
+    return response.SerializeToString()
+
+
+@test
+def a_transfer_names_the_leader_that_the_asked_member_learns_of_late(story):
+    cluster = story.cluster(3, **STEADY).start()
+    first = cluster.wait_until_all_follow()
+    relay = Relay(story, first.address, "ListMembers")
+    for target in (), (first.name,):
+        relay.interfere = without_leader
+        result = Shell(relay.address).json("transfer-leader", *target, *PATIENCE)
+        expect(result.get("leader") == cluster.wait_until_all_follow().name and relay.interfere is None, result)
 
 
 def placement(sh):

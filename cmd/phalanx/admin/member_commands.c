@@ -23,14 +23,25 @@ static void attempt_change(void *context, struct rpc_client *client, uint64_t ti
     rpc_client_change(client, context, timeout_ms, ret_outcome);
 }
 
-/* The leader answers itself. If it cannot be asked, leadership was transferred all the same. */
-static void find_leader(struct cli_caller *caller, char ret_name[static NAME_BYTES_MAX]) {
+/* Just after a transfer, a member may have voted without having heard from the winner yet. */
+static void attempt_leader(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                           struct rpc_outcome *ret_outcome) {
+    char *name = context; /* holds the command's argument, if it has one */
     struct rpc_members members;
-    if (cli_caller_members(caller, "transfer-leader", &members) != CLI_EXIT_OK)
+    rpc_client_members(client, timeout_ms, &members, ret_outcome);
+    if (ret_outcome->code != RPC_OK)
         return;
     for (size_t i = 0; i < members.count; i++)
         if (members.members[i].is_leader)
-            snprintf(ret_name, NAME_BYTES_MAX, "%s", members.members[i].name);
+            snprintf(name, NAME_BYTES_MAX, "%s", members.members[i].name);
+    if (name[0] == '\0')
+        *ret_outcome = (struct rpc_outcome){.code = RPC_UNAVAILABLE, .detail = "no leader"};
+}
+
+/* If the leader stays unknown, leadership was transferred all the same. */
+static void find_leader(struct cli_caller *caller, char ret_name[static NAME_BYTES_MAX]) {
+    cli_caller_expect(caller, RPC_UNAVAILABLE);
+    (void)cli_caller_read(caller, "transfer-leader", true, attempt_leader, ret_name);
 }
 
 static void print_json(const struct cli_invocation *invocation, enum rpc_change_kind kind,
