@@ -94,6 +94,9 @@ def the_backup_restores_after_a_diverged_leader_is_repaired(story):
     cluster = story.cluster(3, **STEADY, **archive.settings).start()
     odd, other = cluster.others(wait_until_stored(cluster.leader()))
     garble_put(story, cluster, {odd: WRONG_VALUE})
+    # If the garbled entry were the archive's last, the new leader might notice it and upload nothing.
+    other.put("later", "0")
+    wait_until_stored(cluster.leader())
     lead(cluster, odd)
     odd.put("later", "1")
     wait_until_stored(odd)
