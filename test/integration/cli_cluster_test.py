@@ -214,7 +214,7 @@ def a_transfer_names_the_leader_that_the_asked_member_learns_of_late(story):
     cluster = story.cluster(3, **STEADY).start()
     first = cluster.wait_until_all_follow()
     relay = Relay(story, first.address, "ListMembers")
-    for target in (), (first.name,):
+    for target in (), (f"id:{first.status().identity:x}",), (first.name,):
         relay.interfere = without_leader
         result = Shell(relay.address).json("transfer-leader", *target, *PATIENCE)
         expect(result.get("leader") == cluster.wait_until_all_follow().name and relay.interfere is None, result)

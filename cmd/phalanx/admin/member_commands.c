@@ -26,7 +26,7 @@ static void attempt_change(void *context, struct rpc_client *client, uint64_t ti
 /* Just after a transfer, a member may have voted without having heard from the winner yet. */
 static void attempt_leader(void *context, struct rpc_client *client, uint64_t timeout_ms,
                            struct rpc_outcome *ret_outcome) {
-    char *name = context; /* holds the command's argument, if it has one */
+    char *name = context; /* is already set if the command has named the leader */
     struct rpc_members members;
     rpc_client_members(client, timeout_ms, &members, ret_outcome);
     if (ret_outcome->code != RPC_OK)
@@ -87,12 +87,13 @@ static enum cli_exit give(const struct cli_invocation *invocation, enum rpc_chan
         return CLI_EXIT_USAGE;
     if (invocation->argument_count > 1 && !read_word(invocation, 1, &change.next))
         return CLI_EXIT_USAGE;
-    char leader[NAME_BYTES_MAX] = "";
-    if (invocation->argument_count > 0)
-        snprintf(leader, sizeof leader, "%s", invocation->arguments[0]);
+    char leader[NAME_BYTES_MAX];
+    snprintf(leader, sizeof leader, "%s", change.member.name);
     enum cli_exit end = send(invocation, &change, leader);
     if (end != CLI_EXIT_OK)
         return end;
+    if (leader[0] == '\0' && invocation->argument_count > 0)
+        snprintf(leader, sizeof leader, "%s", invocation->arguments[0]);
     if (invocation->flags->is_json)
         print_json(invocation, kind, leader);
     else
