@@ -139,7 +139,7 @@ integration: build ## run the integration tests; AREA=backup selects one of test
 	scripts/setup.sh suite
 	scripts/test.sh -L integration $(if $(AREA),-L '^$(AREA)$$')
 
-flakes: build ## repeat the changed tests beside busy processes, and print their failure rates; TESTS= and RUNS= select
+flakes: planted ## repeat the changed tests beside busy processes, and print their failure rates; TESTS= and RUNS= select
 	scripts/flakes.py --setup $(if $(RUNS),--runs $(RUNS)) $(foreach test,$(TESTS),'$(test)')
 
 lint: build ## run the linters and the type checker on files added after 2.1.0
