@@ -28,8 +28,8 @@ SITE_NAME = "shop.example.com"
 FINISH_BOOT = "mkdir -p /run/haproxy; [ -e /dev/log ] || touch /dev/log"
 # Unlike Debian's unit, Red Hat's has no master socket, and also loads conf.d.
 LIKE_RED_HAT = r"""mkdir /etc/haproxy/conf.d
-sed -i -e 's/ $EXTRAOPTS//; s|-f $CONFIG|& -f /etc/haproxy/conf.d|; /^ExecReload/s/ -Ws//; /^Restart=/d' \
-  /lib/systemd/system/haproxy.service"""
+sed -i -e 's/ $EXTRAOPTS//; s|-f $CONFIG|& -f $CFGDIR|; /^ExecReload/s/ -Ws//; /^Restart=/d' \
+  -e '/^ExecStart=/i Environment="CFGDIR=/etc/haproxy/conf.d"' /lib/systemd/system/haproxy.service"""
 
 # Each site is its own backend, on port 8000.
 SITES = {
@@ -53,6 +53,11 @@ frontend application
   http-request return status 200 content-type text/plain string {color}
 """),
 }
+HTTPS_SITE = """server {
+  listen 443 ssl; ssl_certificate /srv/site.pem; ssl_certificate_key /srv/site.key;
+  location / { proxy_pass http://127.0.0.1:8000; }
+}
+"""
 
 
 class Fleet:
@@ -203,6 +208,20 @@ def neither_the_default_site_nor_a_redirect_passes_for_the_backend(story):
 
 
 @test
+def a_redirect_to_https_passes_once_curl_trusts_the_certificate(story):
+    require("openssl")
+    fleet = Fleet(story)
+    fleet.first.run(f"openssl req -x509 -nodes -subj /CN={SITE_NAME} -keyout site.key -out site.pem")
+    fleet.first.run("cat >repo/nginx/https.conf", HTTPS_SITE)
+    fleet.commit("green", rule="if ($uri = /health) { return 301 https://$host$uri; }")
+    fleet.deploy("blue", "node-1: failed to reload", "curl: (60)")
+    for host in fleet.hosts:
+        host.run("sed -i 's|curl |&--cacert /srv/site.pem |' /etc/systemd/system/mirror.service\n"
+                 "systemctl daemon-reload; systemctl restart mirror")
+    fleet.deploy("green")
+
+
+@test
 def haproxy_works_without_a_master_socket_and_with_a_second_folder(story):
     fleet = Fleet(story, "haproxy", distribution=LIKE_RED_HAT)
     fleet.first.run("[ ! -e /run/haproxy-master.sock ]; " + TAKE_PORT)
@@ -216,6 +235,24 @@ def haproxy_works_without_a_master_socket_and_with_a_second_folder(story):
     story.say("a new worker that exits at once confirms nothing")
     fleet.commit("red", backend="127.0.0.1:8000\nglobal\n  chroot /missing")
     fleet.deploy("green", "node-1: rejected", "chroot")
+
+
+@test
+def haproxy_fragments_are_checked_only_if_the_unit_loads_them(story):
+    fleet = Fleet(story, "haproxy")
+    for host in fleet.hosts:
+        host.run("""echo '#EXTRAOPTS="-f /etc/haproxy/conf.d"' >>/etc/default/haproxy""")
+    fleet.first.run("cd repo/haproxy; mkdir conf.d; cp haproxy.cfg conf.d/site.cfg")
+    fleet.commit("green")
+    fleet.deploy("green")
+
+    fleet.first.run("echo backend other >repo/haproxy/conf.d/site.cfg")
+    fleet.commit("green")
+    fleet.deploy("green")
+    for host in fleet.hosts:
+        host.run("sed -i '$s/#//' /etc/default/haproxy; systemctl restart haproxy")
+    fleet.commit("yellow", backend="127.0.0.1:8000\n  use_backend other if FALSE")
+    fleet.deploy("yellow")
 
 
 @test
