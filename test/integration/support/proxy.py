@@ -30,6 +30,7 @@ import time
 CHUNK = 256 << 10
 QUEUE_BYTES_MAX = 1 << 20
 CLIENT = "client"
+TCP_ESTABLISHED = 1
 RESET = struct.pack("ii", 1, 0)  # SO_LINGER: close() sends a reset
 
 
@@ -77,10 +78,17 @@ def name_of(process):
     return CLIENT
 
 
-def owner_of(port):
+def is_established(sock):
+    return sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1)[0] == TCP_ESTABLISHED
+
+
+def owner_of(near, port):
     """The kernel's tables of connections and of children are read in pieces, and a line may slip
-    through while others come and go: it is looked for again."""
-    return next(filter(None, (look_for_owner(port) for _ in range(5))), CLIENT)
+    through while others come and go: it is looked for again.
+
+    A connection that its owner has closed is not looked for. That search is the slowest, and it blocks
+    all links, so on a busy machine it would make the next connections time out too."""
+    return next(filter(None, (look_for_owner(port) for _ in range(5) if is_established(near))), CLIENT)
 
 
 def look_for_owner(port):
@@ -277,7 +285,7 @@ class Network:
             near, (_, dialled_from) = listener.accept()
         except OSError:
             return  # whoever dialled has gone
-        connection = Connection(self, near, source or owner_of(dialled_from), target, port)
+        connection = Connection(self, near, source or owner_of(near, dialled_from), target, port)
         self.connections.add(connection)
         connection.tend()
 
