@@ -70,6 +70,11 @@ class SlowLink:
         return client
 
 
+def pausable_pair(story, memory_mb):
+    """A busy client needs long to send its requests, and the leader must not step down meanwhile."""
+    return Neighborhood(story, 2, memory_mb, ELECTION=120)
+
+
 @contextlib.contextmanager
 def without_commits(place):
     """Requests pile up on the leader of two nodes meanwhile, however fast the disk is."""
@@ -80,7 +85,7 @@ def without_commits(place):
 
 @test
 def large_puts_wait_for_the_log_on_a_large_node(story):
-    place = Neighborhood(story, 2, 8192)
+    place = pausable_pair(story, 8192)
     client = place.leader.client()
     with without_commits(place):
         calls = [begin(client, "Put", key=bulk.key(number), value=VALUE) for number in range(80)]
@@ -90,7 +95,7 @@ def large_puts_wait_for_the_log_on_a_large_node(story):
 
 @test
 def many_pipelines_wait_for_each_other(story):
-    place = Neighborhood(story, 2, 8192)
+    place = pausable_pair(story, 8192)
     pipelines = [Pipeline(place.leader.client()) for _ in range(16)]
     requests = [put(number, "key", b"x") for number in range(2000)]
     with without_commits(place):
@@ -340,7 +345,7 @@ def an_unread_pipeline_does_not_delay_the_reads_of_its_connection(story):
 def requests_that_cannot_wait_in_memory_are_refused_one_by_one(story):
     if IS_INSTRUMENTED:
         raise NotApplicable("the server does not measure its memory under a sanitizer")
-    place = Neighborhood(story, 2, 128)
+    place = pausable_pair(story, 128)
     client = place.leader.client()
     puts = (begin(client, "Put", key=bulk.key(number), value=bytes(200_000)) for number in range(1500))
     calls, ended = [], []
