@@ -9,6 +9,7 @@ from support import bulk, expect, main, test
 from support.background import Background
 from support.cluster import Port
 from support.links import Links
+from support.relay import Relay
 from support.shell import PRECONDITION, USAGE, Shell
 from support.story import CLI, wait_until
 
@@ -138,6 +139,28 @@ def begins_again_when_the_revision_that_it_reads_is_compacted(story):
     status, said = import_across_a_compaction(story, source, target)
     expect(status == 0, said)
     expect(Shell(target.address).ok("export") == Shell(source.address).ok("export"))
+
+
+@test
+def a_repeated_copy_does_not_bring_back_a_deleted_key(story):
+    source, target = Shell(story.server().start().address), Shell(story.server().start().address)
+    fill(source, story, 1100)
+    source.ok("put", "/first", "v")
+    relay = Relay(story, source.address, "Range")
+
+    def compact_after_the_first_page(send, _):
+        page = send()
+        if b"/first" in page:
+            source.ok("delete", "/first")
+            source.ok("compact", str(source.json("put", "last", "v")["revision"]))
+        else:
+            relay.interfere = compact_after_the_first_page
+        return page
+
+    relay.interfere = compact_after_the_first_page
+    importing = Background(story, target.address, "import", "-source", relay.address, "-replace", "-timeout", "5m")
+    expect(importing.wait(120) == 0 and "has compacted" in importing.output(), importing.output())
+    expect(target.ok("export") == source.ok("export"), "keys differ")
 
 
 @test

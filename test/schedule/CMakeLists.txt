@@ -7,8 +7,8 @@
 
 set(computing "^(sim|bootstrap|gossip|members|planted|model|style|check)/")
 set(waiting backup_upkeep cli_events cli_fleet cli_return cluster_disk copies cpu_shortage divergence
-  lineage lost_cluster member_lifecycle membership mesh_view monitor ok_to_stop partition readiness
-  rebuild restore_cluster space_alerts stream_permissions tokens)
+  import_leases lineage lost_cluster member_lifecycle membership mesh_view monitor ok_to_stop partition
+  readiness rebuild restore_cluster space_alerts stream_permissions tokens)
 
 # The long tests, longest first, so that none of them runs alone at the end.
 set(long crash mesh harmless_faults planted sim discovery backup backup_upkeep membership dashboard

@@ -45,7 +45,7 @@ static size_t bytes_in(const struct kv_op *ops, size_t count) {
     return bytes;
 }
 
-static void forget(struct cli_batch *batch) {
+void cli_batch_discard(struct cli_batch *batch) {
     for (size_t i = 0; i < batch->op_count; i++)
         free((void *)key_of(&batch->ops[i]).data);
     batch->op_count = 0;
@@ -56,7 +56,7 @@ static void forget(struct cli_batch *batch) {
 void cli_batch_free(struct cli_batch *batch) {
     if (batch == NULL)
         return;
-    forget(batch);
+    cli_batch_discard(batch);
     free(batch);
 }
 
@@ -127,7 +127,7 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
         cli_progress_add(batch->progress, batch->op_count, batch->bytes);
         end = cli_batch_check_cluster(batch, response.cluster_id);
     }
-    forget(batch);
+    cli_batch_discard(batch);
     return end;
 }
 

@@ -46,6 +46,9 @@ void cli_batch_free(struct cli_batch *batch); /* what was not sent is forgotten 
 enum cli_exit cli_batch_add(struct cli_batch *batch, const struct kv_op *ops, size_t count);
 enum cli_exit cli_batch_send(struct cli_batch *batch);
 
+/* Drops the operations that were added but not yet sent. */
+void cli_batch_discard(struct cli_batch *batch);
+
 /* Fails with a line on stderr if a response of the target names another cluster than the first one
  * did. A failover cannot always prevent that, as behind a load balancer. Each send checks this. */
 enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, uint64_t id);

@@ -197,6 +197,7 @@ enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source
 
 enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source) {
     copy->source_count = copy->present_count = copy->leaseless_count = 0;
+    cli_batch_discard(copy->batch); /* what a failed attempt has left is out of date */
     cli_progress_init(&copy->progress, copy->command, "keys", false);
     return walk_with(copy, source, change);
 }

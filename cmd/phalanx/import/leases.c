@@ -82,6 +82,8 @@ enum cli_exit cli_leases_hold(struct cli_leases *leases, int64_t id, int64_t ttl
     if (is_new) {
         enum cli_exit end =
             cli_caller_etcd(leases->caller, leases->command, &request, NULL, true, &response);
+        if (end == CLI_EXIT_UNKNOWN) /* a second grant could fail; a renewal will tell */
+            (void)insert(leases, id);
         if (end != CLI_EXIT_OK)
             return end;
         entry = insert(leases, id);
@@ -116,8 +118,9 @@ enum cli_exit cli_leases_end_others(struct cli_leases *leases, int64_t *ids, siz
             entry->ended_at = revision;
         if (level < entry->ended_at)
             continue;
+        cli_caller_expect(leases->caller, RPC_NOT_FOUND); /* it may have expired there too */
         enum cli_exit end = cli_lease_revoke(leases->caller, leases->command, entry->id);
-        if (end != CLI_EXIT_OK)
+        if (end != CLI_EXIT_OK && end != CLI_EXIT_NOT_FOUND)
             return end;
         forget(leases, entry);
     }
@@ -127,12 +130,17 @@ enum cli_exit cli_leases_end_others(struct cli_leases *leases, int64_t *ids, siz
 static enum cli_exit renew(struct cli_leases *leases, struct cli_lease_entry *entry) {
     int64_t ttl_s = 0;
     enum cli_exit end = cli_lease_renew(leases->caller, leases->command, entry->id, &ttl_s);
-    plan_renewal(leases, entry, third_of(entry));
+    plan_renewal(leases, entry, end == CLI_EXIT_OK ? third_of(entry) : 0);
     if (end != CLI_EXIT_NOT_FOUND)
         return end;
     leases->has_lost = true;
     forget(leases, entry);
     return CLI_EXIT_OK;
+}
+
+void cli_leases_mark_due(struct cli_leases *leases) {
+    for (size_t i = 0; i < leases->count; i++)
+        plan_renewal(leases, &leases->list[i], 0);
 }
 
 enum cli_exit cli_leases_renew(struct cli_leases *leases) {

@@ -10,7 +10,7 @@ struct cli_lease_entry {
     int64_t ttl_s;
     uint64_t renew_at_ms;
     int64_t ended_at; /* revision of the source where it was missed first; 0: it is there */
-    bool is_held;     /* else it was only found in the cluster */
+    bool is_held;     /* else the cluster may have it, but it is not renewed */
 };
 
 struct cli_leases {
@@ -37,7 +37,10 @@ enum cli_exit cli_leases_hold(struct cli_leases *leases, int64_t id, int64_t ttl
  * keys. */
 enum cli_exit cli_leases_end_others(struct cli_leases *leases, int64_t *ids, size_t count,
                                     int64_t revision, int64_t level);
-/* Renew those that have lived a third of their time. Costs nothing while there are none. */
+/* Makes the next cli_leases_renew() renew them all, which shows which ones are lost. */
+void cli_leases_mark_due(struct cli_leases *leases);
+/* Renew those that have lived a third of their time. Costs nothing while there are none.
+ * A renewal that fails stays due. */
 enum cli_exit cli_leases_renew(struct cli_leases *leases);
 
 #endif

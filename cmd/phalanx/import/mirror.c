@@ -21,6 +21,9 @@
 /* How often the source is asked for its leases, and how far it is. */
 #define ASK_EVERY_MS 1000
 
+/* Without -follow, the import fails once this many copies have each lost a lease. */
+#define LOSSES_MAX 3
+
 struct mirror {
     const struct cli_invocation *invocation;
     struct cli_caller *source; /* its pages, then its changes */
@@ -130,20 +133,36 @@ static enum cli_exit next_in_source(void *context, const struct kv_item **ret_it
     return end == CLI_EXIT_OK && *ret_item != NULL ? hold_lease(mirror, (*ret_item)->lease) : end;
 }
 
+/* CLI_EXIT_NOT_FOUND: the cluster has lost a lease meanwhile. Earlier losses are repaired. */
+static enum cli_exit copy_keys(struct cli_copy *copy, const struct cli_copy_source *source) {
+    copy->leases.has_lost = false;
+    enum cli_exit end = cli_copy_run(copy, source);
+    if (end == CLI_EXIT_OK)
+        end = cli_leases_renew(&copy->leases);
+    if (end == CLI_EXIT_NOT_FOUND)
+        cli_leases_mark_due(&copy->leases);
+    if (end != CLI_EXIT_OK || !copy->leases.has_lost)
+        return end;
+    cli_error("import: a lease expired on the target during the copy, so keys may be missing");
+    return CLI_EXIT_NOT_FOUND;
+}
+
 static enum cli_exit copy_all(struct mirror *mirror) {
     const struct cli_copy_source source = {mirror, rewind_source, next_in_source};
     struct cli_copy *copy = &mirror->copy;
-    copy->leases.has_lost = mirror->is_compacted = false;
+    mirror->is_compacted = false;
     enum cli_exit end = cli_copy_check_cluster(copy);
     if (end == CLI_EXIT_OK)
         end = cli_copy_check(copy, &source);
     bool is_allowed = end == CLI_EXIT_OK;
     if (end == CLI_EXIT_OK)
+        end = cli_leases_renew(&copy->leases);
+    if (end == CLI_EXIT_OK)
         end = compare_leases(mirror);
     if (end == CLI_EXIT_OK)
         end = cli_copy_pass_revision(copy, mirror->newest);
     if (end == CLI_EXIT_OK)
-        end = cli_copy_run(copy, &source);
+        end = copy_keys(copy, &source);
     mirror->level = mirror->pager.request.range.revision;
     mirror->must_copy = end != CLI_EXIT_OK;
     if (is_allowed && copy->mode == CLI_COPY_ALONE)
@@ -159,12 +178,16 @@ static enum cli_exit copy_all(struct mirror *mirror) {
  * that do not answer count as one: their addresses may be wrong. */
 static enum cli_exit copy_again(struct mirror *mirror, bool waits) {
     enum cli_exit end = copy_all(mirror);
+    unsigned losses = 0;
     while (end != CLI_EXIT_OK && signals == 0) {
-        if (!mirror->is_compacted && !(waits && cli_exit_is_outage(end)))
-            break;
         if (mirror->is_compacted)
             cli_error("import: the source has compacted that revision: the remaining keys come "
                       "from a newer one");
+        else if (end == CLI_EXIT_NOT_FOUND &&
+                 (mirror->invocation->flags->follows || ++losses < LOSSES_MAX))
+            cli_error("import: comparing all keys again");
+        else if (!waits || !cli_exit_is_outage(end))
+            break;
         end = copy_all(mirror);
     }
     return end;
@@ -202,6 +225,7 @@ static enum cli_exit add_revision(struct mirror *mirror, const struct kv_event *
 
 static enum cli_exit apply(struct mirror *mirror, const struct kv_event *events, size_t count) {
     enum cli_exit end = CLI_EXIT_OK;
+    cli_batch_discard(mirror->copy.batch); /* after a failure, the watch repeats those changes */
     for (size_t first = 0, next = 0; first < count && end == CLI_EXIT_OK; first = next) {
         while (next < count && events[next].item.mod_revision == events[first].item.mod_revision)
             next++;
@@ -226,7 +250,8 @@ static enum cli_exit look_around(struct mirror *mirror) {
         end = cli_leases_renew(&mirror->copy.leases);
     if (end == CLI_EXIT_OK && must_find_last)
         mirror->last = mirror->newest;
-    mirror->is_over = signals > 1 || (mirror->last != 0 && mirror->level >= mirror->last);
+    mirror->is_over =
+        signals > 1 || (end == CLI_EXIT_OK && mirror->last != 0 && mirror->level >= mirror->last);
     mirror->must_copy |= mirror->copy.leases.has_lost;
     cli_progress_follow(&mirror->copy.progress, mirror->level, mirror->newest);
     return end;
@@ -243,8 +268,14 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
     enum cli_exit end = mirror->must_copy ? CLI_EXIT_OK : apply(mirror, events, count);
     if (end == CLI_EXIT_OK)
         end = look_around(mirror);
-    if (!cli_exit_is_outage(end))
+    /* Ctrl-C does not wait for the cluster. follow() deals with an outage of the source. */
+    bool gives_up = signals > 0 && cli_caller_code(mirror->asker) == RPC_OK;
+    if (end == CLI_EXIT_NOT_FOUND) { /* a put named a lease that the cluster has lost */
+        cli_leases_mark_due(&mirror->copy.leases);
+        mirror->must_copy = true;
+    } else if (gives_up || !cli_exit_is_outage(end)) {
         mirror->failed = end;
+    }
     return end == CLI_EXIT_OK && !mirror->is_over && !mirror->must_copy ? STATUS_OK
                                                                         : STATUS_ABORTED;
 }
