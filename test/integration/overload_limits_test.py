@@ -294,8 +294,12 @@ def reads_that_wait_for_slow_readers_let_other_requests_pass(story):
 
 @test
 def writes_that_cannot_wait_in_memory_for_slow_readers_are_not_applied(story):
+    """Up to 300 of these writes can wait while the server's memory is low, and about 400 otherwise."""
     server, slow, reads = with_slow_readers(story, 1, 44, "lists")
-    writes = begin_writes(server, 330, 6)
+    writes = []
+    while len(writes) < 550 and not any(call.done() for call in writes):
+        writes += begin_writes(server, 110, 6)
+        time.sleep(1)  # longer than a write waits before it moves to waiting_requests, or is refused
     wait_until(lambda: any(call.done() for call in writes), 20, "a refusal")
     reads.append(begin(server.client(), "Range", **bulk.PREFIX, limit=30))  # a tiny request still waits
     time.sleep(2)
@@ -304,6 +308,7 @@ def writes_that_cannot_wait_in_memory_for_slow_readers_are_not_applied(story):
     slow.is_fast.set()
     expect_served(reads)
     failures = [CallFailed("Txn", call) for call in writes if call.exception()]
+    expect(failures, "a write was served before any was refused")
     expect(all(each.code == grpc.StatusCode.RESOURCE_EXHAUSTED and each.is_not_applied for each in failures))
     expect(bulk.call(server.client(), "Range", key=b"written").kvs[0].version == len(writes) - len(failures))
 
