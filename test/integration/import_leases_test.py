@@ -8,7 +8,7 @@ from support import expect, main, test
 from support.background import Background
 from support.cluster import reserve_port
 from support.relay import Relay
-from support.shell import Shell
+from support.shell import ERROR, NOT_FOUND, OK, UNAVAILABLE, Shell
 from support.story import wait_until
 
 SHORT_TTL_S = 15
@@ -42,7 +42,7 @@ class Migration:
         self.expect_success(importing)
 
     def expect_success(self, importing):
-        expect(importing.wait(120) == 0, importing.returncode, importing.output())
+        expect(importing.wait(120) == OK, importing.returncode, importing.output())
         expect(self.target.ok("export") == self.source.ok("export"), "keys differ", importing.output())
 
     def copy(self, *steps):
@@ -63,7 +63,7 @@ class Migration:
         return response
 
     def lose_after_put(self, send):
-        response = self.delay_until_renewal(send)
+        response = send()
         self.lose_lease()
         return response
 
@@ -93,6 +93,38 @@ def a_put_on_a_lost_lease_brings_back_all_its_keys(story):
     expect(importing.output().count(COPIES_AGAIN) == 1, importing.output())
 
 
+def fail_to_switch(migration, importing):
+    migration.lose_lease()
+    importing.send_signal(signal.SIGINT)
+    expect(importing.wait(120) == ERROR, importing.returncode, importing.output())
+    expect("run the import again" in importing.output() and "level with" not in importing.output(), importing.output())
+
+
+@test
+def the_switch_finds_a_lost_lease_before_its_renewal_is_due(story):
+    migration = Migration(story, 600)
+    importing = migration.follow()
+    fail_to_switch(migration, importing)
+    migration.switch(migration.follow())  # as advised
+
+
+@test
+def a_failed_switch_keeps_what_was_written_to_the_target(story):
+    migration = Migration(story, 600)
+    importing = migration.follow()
+    migration.target.ok("put", "early", "v")
+    fail_to_switch(migration, importing)
+    expect(migration.target.ok("scan", "early"))
+
+
+@test
+def a_switch_that_keeps_its_leases_does_not_copy_again(story):
+    migration = Migration(story, 600)
+    importing = migration.follow()
+    migration.switch(importing)
+    expect(COPIES_AGAIN not in importing.output(), importing.output())
+
+
 @test
 def a_failed_renewal_is_repeated_before_the_switch(story):
     migration = Migration(story, 30)
@@ -111,7 +143,7 @@ def interrupt_during_an_outage(migration, *change):
     if change:
         migration.source.ok(*change)
     importing.wait_for("UNAVAILABLE").send_signal(signal.SIGINT)
-    expect(importing.wait(60) == 4 and "level with" not in importing.output(), importing.output())
+    expect(importing.wait(60) == UNAVAILABLE and "level with" not in importing.output(), importing.output())
 
 
 @test
@@ -147,8 +179,15 @@ def the_response_to_a_grant_may_be_lost(story):
 
 @test
 def a_copy_is_repeated_if_a_lease_takes_copied_keys_with_it(story):
-    migration = Migration(story, SHORT_TTL_S)
+    migration = Migration(story, 600)
     migration.expect_success(migration.copy(migration.lose_after_put))
+
+
+@test
+def a_slow_copy_that_loses_a_lease_is_repeated(story):
+    migration = Migration(story, SHORT_TTL_S)
+    importing = migration.copy(lambda send: migration.lose_after_put(lambda: migration.delay_until_renewal(send)))
+    migration.expect_success(importing)
 
 
 @test
@@ -169,7 +208,7 @@ def a_copy_outlasts_two_losses(story):
 def a_copy_fails_at_the_third_loss(story):
     migration = Migration(story, 600)
     importing = migration.copy(*3 * [migration.lose_before_put])
-    expect(importing.wait(120) == 3 and importing.output().count("lease not found") == 3, importing.output())
+    expect(importing.wait(120) == NOT_FOUND and importing.output().count("lease not found") == 3, importing.output())
 
 
 if __name__ == "__main__":

@@ -199,7 +199,8 @@ enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *
     copy->source_count = copy->present_count = copy->leaseless_count = 0;
     cli_batch_discard(copy->batch); /* what a failed attempt has left is out of date */
     cli_progress_init(&copy->progress, copy->command, "keys", false);
-    return walk_with(copy, source, change);
+    enum cli_exit end = walk_with(copy, source, change);
+    return end == CLI_EXIT_OK ? cli_leases_check(&copy->leases) : end;
 }
 
 /* ---- Results --------------------------------------------------------------------------------- */

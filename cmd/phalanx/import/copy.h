@@ -50,7 +50,7 @@ enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source
 enum cli_exit cli_copy_check_cluster(struct cli_copy *copy);
 /* Raise the cluster's revision if it is below the source's (revision.c). As cli_caller_etcd(). */
 enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision);
-/* As cli_caller_etcd(). */
+/* As cli_caller_etcd(). If `leases.has_lost` is set afterwards, keys may be missing. */
 enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source);
 
 /* Say what was carried out, and in `left_behind` what cannot be carried. */

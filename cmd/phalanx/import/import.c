@@ -75,8 +75,6 @@ static enum cli_exit copy_file(struct import *import) {
         end = hold_leases(import);
     if (end == CLI_EXIT_OK)
         end = cli_copy_run(copy, &source);
-    if (end == CLI_EXIT_OK)
-        end = cli_leases_renew(&copy->leases);
     if (end != CLI_EXIT_OK || !copy->leases.has_lost)
         return end;
     cli_error("import: a lease expired during the import, and its keys were deleted: run the "

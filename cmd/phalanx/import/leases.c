@@ -138,11 +138,6 @@ static enum cli_exit renew(struct cli_leases *leases, struct cli_lease_entry *en
     return CLI_EXIT_OK;
 }
 
-void cli_leases_mark_due(struct cli_leases *leases) {
-    for (size_t i = 0; i < leases->count; i++)
-        plan_renewal(leases, &leases->list[i], 0);
-}
-
 enum cli_exit cli_leases_renew(struct cli_leases *leases) {
     uint64_t now = clock_ms();
     if (now < leases->look_at_ms)
@@ -159,4 +154,33 @@ enum cli_exit cli_leases_renew(struct cli_leases *leases) {
             leases->look_at_ms = entry->renew_at_ms;
     }
     return end;
+}
+
+/* A lagging member may not list a new lease yet, so only a renewal proves that one is lost. */
+static void mark_unlisted_due(struct cli_leases *leases, const int64_t *ids, size_t count) {
+    bool *is_listed = calloc(leases->count, sizeof *is_listed);
+    CHECK(is_listed != NULL);
+    for (size_t i = 0; i < count; i++) {
+        const struct cli_lease_entry *entry = entry_of(leases, ids[i]);
+        if (entry != NULL)
+            is_listed[entry - leases->list] = true;
+    }
+    for (size_t i = 0; i < leases->count; i++)
+        if (!is_listed[i])
+            plan_renewal(leases, &leases->list[i], 0);
+    free(is_listed);
+}
+
+/* One list costs less than a renewal of each lease. */
+enum cli_exit cli_leases_check(struct cli_leases *leases) {
+    const struct kv_request request = {.operation = KV_LEASE_LIST};
+    struct kv_response response;
+    if (cli_leases_held(leases) == 0)
+        return CLI_EXIT_OK;
+    enum cli_exit end =
+        cli_caller_etcd(leases->caller, leases->command, &request, NULL, true, &response);
+    if (end != CLI_EXIT_OK)
+        return end;
+    mark_unlisted_due(leases, response.leases, response.lease_count);
+    return cli_leases_renew(leases);
 }

@@ -37,10 +37,10 @@ enum cli_exit cli_leases_hold(struct cli_leases *leases, int64_t id, int64_t ttl
  * keys. */
 enum cli_exit cli_leases_end_others(struct cli_leases *leases, int64_t *ids, size_t count,
                                     int64_t revision, int64_t level);
-/* Makes the next cli_leases_renew() renew them all, which shows which ones are lost. */
-void cli_leases_mark_due(struct cli_leases *leases);
 /* Renew those that have lived a third of their time. Costs nothing while there are none.
  * A renewal that fails stays due. */
 enum cli_exit cli_leases_renew(struct cli_leases *leases);
+/* As cli_leases_renew(), but also finds lost leases whose renewal is not due yet. */
+enum cli_exit cli_leases_check(struct cli_leases *leases);
 
 #endif

@@ -137,10 +137,6 @@ static enum cli_exit next_in_source(void *context, const struct kv_item **ret_it
 static enum cli_exit copy_keys(struct cli_copy *copy, const struct cli_copy_source *source) {
     copy->leases.has_lost = false;
     enum cli_exit end = cli_copy_run(copy, source);
-    if (end == CLI_EXIT_OK)
-        end = cli_leases_renew(&copy->leases);
-    if (end == CLI_EXIT_NOT_FOUND)
-        cli_leases_mark_due(&copy->leases);
     if (end != CLI_EXIT_OK || !copy->leases.has_lost)
         return end;
     cli_error("import: a lease expired on the target during the copy, so keys may be missing");
@@ -156,7 +152,7 @@ static enum cli_exit copy_all(struct mirror *mirror) {
         end = cli_copy_check(copy, &source);
     bool is_allowed = end == CLI_EXIT_OK;
     if (end == CLI_EXIT_OK)
-        end = cli_leases_renew(&copy->leases);
+        end = cli_leases_check(&copy->leases);
     if (end == CLI_EXIT_OK)
         end = compare_leases(mirror);
     if (end == CLI_EXIT_OK)
@@ -270,12 +266,10 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
         end = look_around(mirror);
     /* Ctrl-C does not wait for the cluster. follow() deals with an outage of the source. */
     bool gives_up = signals > 0 && cli_caller_code(mirror->asker) == RPC_OK;
-    if (end == CLI_EXIT_NOT_FOUND) { /* a put named a lease that the cluster has lost */
-        cli_leases_mark_due(&mirror->copy.leases);
+    if (end == CLI_EXIT_NOT_FOUND) /* a put named a lease that the cluster has lost */
         mirror->must_copy = true;
-    } else if (gives_up || !cli_exit_is_outage(end)) {
+    else if (gives_up || !cli_exit_is_outage(end))
         mirror->failed = end;
-    }
     return end == CLI_EXIT_OK && !mirror->is_over && !mirror->must_copy ? STATUS_OK
                                                                         : STATUS_ABORTED;
 }
@@ -346,6 +340,16 @@ static enum cli_exit pass_last_revision(struct mirror *mirror) {
     return end;
 }
 
+/* Another copy would repair a loss, but also undo the writes of clients that switched early. */
+static enum cli_exit confirm_leases(struct cli_leases *leases) {
+    enum cli_exit end = cli_leases_check(leases);
+    if (end != CLI_EXIT_OK || !leases->has_lost)
+        return end;
+    cli_error("import: a lease expired or was revoked on the target, so keys may be missing: run "
+              "the import again, unless clients already write to the target");
+    return CLI_EXIT_ERROR;
+}
+
 /* What the operator decides the switch by. */
 static enum cli_exit print_end(struct mirror *mirror) {
     int64_t key_count = 0;
@@ -353,6 +357,8 @@ static enum cli_exit print_end(struct mirror *mirror) {
         enum cli_exit end = count_keys(mirror, &key_count);
         if (end == CLI_EXIT_OK)
             end = pass_last_revision(mirror);
+        if (end == CLI_EXIT_OK)
+            end = confirm_leases(&mirror->copy.leases);
         if (end == CLI_EXIT_OK)
             print_level(mirror, key_count);
         return end;
