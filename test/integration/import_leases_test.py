@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`import -source` when the target loses a lease. A revocation stands for an expiry during an outage."""
+"""Leases in `import -source`. A revocation on the target stands for an expiry during an outage."""
 import os
 import signal
 import time
@@ -7,6 +7,7 @@ import time
 from support import expect, main, test
 from support.background import Background
 from support.cluster import reserve_port
+from support.proto import etcd_lease
 from support.relay import Relay
 from support.shell import ERROR, NOT_FOUND, OK, UNAVAILABLE, Shell
 from support.story import wait_until
@@ -209,6 +210,36 @@ def a_copy_fails_at_the_third_loss(story):
     migration = Migration(story, 600)
     importing = migration.copy(*3 * [migration.lose_before_put])
     expect(importing.wait(120) == NOT_FOUND and importing.output().count("lease not found") == 3, importing.output())
+
+
+@test
+def a_lease_in_its_last_second_is_copied(story):
+    migration = Migration(story, 600)
+    relay = Relay(story, migration.source.address, "LeaseTimeToLive")
+
+    def round_down(send, _):
+        relay.interfere = round_down
+        response = etcd_lease.LeaseTimeToLiveResponse.FromString(send())
+        response.TTL = 0
+        return response.SerializeToString()
+
+    relay.interfere = round_down
+    expect(migration.target.json("import", "-source", relay.address)["leases"] == 1)
+    expect(migration.target.json("lease", "show", migration.lease)["keys"] == [{"key": "leased"}])
+
+
+@test
+def a_lease_that_ends_before_the_copy_is_left_out(story):
+    migration = Migration(story, 600)
+    relay = Relay(story, migration.source.address, "LeaseTimeToLive")
+
+    def revoke(send, _):
+        migration.source.ok("lease", "revoke", migration.lease)
+        return send()
+
+    relay.interfere = revoke
+    result = migration.target.json("import", "-source", relay.address)
+    expect((result["imported"], result["leases"]) == (0, 0), result)
 
 
 if __name__ == "__main__":

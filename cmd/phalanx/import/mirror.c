@@ -66,7 +66,7 @@ static enum cli_exit hold_lease(struct mirror *mirror, int64_t id) {
     enum cli_exit end = cli_caller_etcd(mirror->asker, "import", &request, NULL, true, &response);
     if (end == CLI_EXIT_OK && mirror->copy.leases.has_lost) /* another cluster lacks them all */
         end = cli_copy_check_cluster(&mirror->copy);
-    if (end != CLI_EXIT_OK || response.ttl_s <= 0)
+    if (end != CLI_EXIT_OK || response.granted_ttl_s <= 0) /* ttl_s is 0 in the last second */
         return end;
     return cli_leases_hold(&mirror->copy.leases, id, response.granted_ttl_s);
 }
