@@ -108,11 +108,13 @@ def many_pipelines_wait_for_each_other(story):
 
 @test
 def slow_senders_are_served_and_only_one_below_the_minimal_rate_is_refused(story):
-    server = story.server(MEMORY_MB=64).start()
+    """The bulk lane holds 4 of these puts, and 11 fill waiting_requests. With over 14 in that class, the server may
+    refuse some once they all arrive and its memory is low."""
+    server = story.server(MEMORY_MB=64, GRPC_THREADS=1).start()
     slow, too_slow = SlowLink(story, server, 100_000), SlowLink(story, server, 2000)
     refused = begin(too_slow.client(), "Put", key=b"refused", value=VALUE)
     wait_until(lambda: admission(server, "used_bytes", "small_requests"), 20, "its admission")
-    calls = [begin(slow.client(), "Put", key=b"served", value=VALUE) for _ in range(24)]
+    calls = [begin(slow.client(), "Put", key=b"served", value=VALUE) for _ in range(17)]
     time.sleep(5)  # longer than a client may stall
     expect(refused.exception() and CallFailed("Put", refused).is_not_applied, refused.code())
     server.client().put("small", "v")
