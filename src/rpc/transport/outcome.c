@@ -91,6 +91,16 @@ static void add_denied_user(const grpc_metadata_array *trailing, struct rpc_outc
 
 #define TIMED_OUT "connection timed out: the host is down, or a firewall drops the packets"
 
+/* At its deadline, gRPC shuts down a socket that is still connecting. The kernel reports that as a
+ * reset, to connect() or to the handshake's first write. */
+static bool has_timed_out(const char *text) {
+    if (strstr(text, "connect to remote host") &&
+        (strstr(text, "Connection reset") || strstr(text, "FD Shutdown")))
+        return true;
+    return strstr(text, "tcp handshaker shutdown") || strstr(text, "connect() timed out") ||
+           strstr(text, "Handshake write failed");
+}
+
 /* Gives a refused connection one text. Releases of gRPC wrap the cause differently, as in "Secure
  * read failed (Socket closed)", and timing decides whether a close arrives as a reset. */
 static const char *unify_refusal(const char *text) {
@@ -98,9 +108,7 @@ static const char *unify_refusal(const char *text) {
         return text;
     if (strstr(text, "http1.x server"))
         return RPC__NEVER_SENT ": Trying to connect an http1.x server";
-    /* When gRPC gives up on a socket that is still connecting, the kernel may report a reset. */
-    if (strstr(text, "tcp handshaker shutdown") || strstr(text, "connect() timed out") ||
-        strstr(text, "connect to remote host: Connection reset"))
+    if (has_timed_out(text))
         return RPC__NEVER_SENT ": " TIMED_OUT;
     if (strstr(text, "Socket closed") || strstr(text, "Connection reset") ||
         strstr(text, "Broken pipe"))
@@ -156,6 +164,14 @@ static const struct cause {
     {"http1.x server", "the port serves HTTP, not peers", false},
 };
 
+/* The peer closed the connection, or sent a TLS alert. No other error is blamed on TLS. */
+static bool was_refused(const struct rpc_outcome *outcome) {
+    const char *text = outcome->detail;
+    return was_never_sent(outcome) &&
+           (strstr(text, "Socket closed") || strstr(text, "SSL_ERROR") ||
+            strstr(text, "Unwrap failed") || strstr(text, "Endpoint read failed"));
+}
+
 static struct cause cause_of(const struct rpc_outcome *outcome, bool has_tls) {
     const char *refusal = strstr(outcome->detail, RPC__SERVER_REFUSED);
     if (refusal != NULL)
@@ -163,7 +179,7 @@ static struct cause cause_of(const struct rpc_outcome *outcome, bool has_tls) {
     for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++)
         if (strstr(outcome->detail, causes[i].words) != NULL)
             return causes[i];
-    if (!was_never_sent(outcome) || strstr(outcome->detail, "connect to remote host") != NULL)
+    if (!was_refused(outcome))
         return (struct cause){.explanation = outcome->detail,
                               .is_network = outcome->code == RPC_UNAVAILABLE};
     return (struct cause){

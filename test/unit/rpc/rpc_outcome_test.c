@@ -74,6 +74,51 @@ static void only_a_peer_that_responds_is_said_to_refuse(void **state) {
     assert_contains(problem, "TLS");
 }
 
+/* gRPC 1.51 and 1.83 gave these texts for the same listener, whose packets were dropped. */
+static void dropped_packets_have_one_explanation(void **state) {
+    (void)state;
+#define CONNECT FAILED "Failed to connect to remote host: "
+    const char *const texts[] = {
+        FAILED "tcp handshaker shutdown",
+        CONNECT "connect() timed out",
+        CONNECT "Timeout occurred: FD Shutdown (connect() timed out)",
+        CONNECT "Connection reset by peer",
+        CONNECT "getsockopt(SO_ERROR): Connection reset by peer (104)",
+        CONNECT "FD Shutdown",
+        FAILED "Handshake write failed",
+        FAILED "Handshake write failed (FD Shutdown (endpoint shutdown))",
+        FAILED "Handshake write failed (sendmsg: Connection reset by peer (104))",
+    };
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        char problem[RPC_PROBLEM_BYTES_MAX];
+        assert_false(is_refusal(texts[i], problem));
+        assert_contains(problem, "a firewall drops the packets");
+    }
+}
+
+static void a_refused_certificate_is_blamed_on_tls(void **state) {
+    (void)state;
+    const char *const texts[] = {
+        FAILED "Secure read failed (Socket closed)",
+        FAILED "Secure read failed (Unwrap failed (TSI_DATA_CORRUPTED))",
+        FAILED "Connection reset by peer",
+        FAILED "Endpoint read failed",
+        FAILED "Ssl handshake failed: SSL_ERROR_SSL: tlsv1 alert unknown ca",
+    };
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        char problem[RPC_PROBLEM_BYTES_MAX];
+        assert_true(is_refusal(texts[i], problem));
+        assert_contains(problem, "may refuse this node's TLS certificate");
+    }
+}
+
+static void an_unknown_error_is_quoted_and_not_blamed_on_tls(void **state) {
+    (void)state;
+    char problem[RPC_PROBLEM_BYTES_MAX];
+    assert_false(is_refusal(FAILED "socket: Too many open files", problem));
+    assert_contains(problem, "Too many open files");
+}
+
 static void details_fit_one_line(void **state) {
     (void)state;
     assert_string_equal(outcome_of(GRPC_STATUS_INTERNAL, "a\nb\x1b").detail, "a b ");
@@ -85,6 +130,9 @@ int main(void) {
         cmocka_unit_test(a_broken_connection_leaves_it_open),
         cmocka_unit_test(a_refusal_has_one_text_in_every_release_of_grpc),
         cmocka_unit_test(only_a_peer_that_responds_is_said_to_refuse),
+        cmocka_unit_test(dropped_packets_have_one_explanation),
+        cmocka_unit_test(a_refused_certificate_is_blamed_on_tls),
+        cmocka_unit_test(an_unknown_error_is_quoted_and_not_blamed_on_tls),
         cmocka_unit_test(details_fit_one_line),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
