@@ -1,18 +1,20 @@
 #!/usr/bin/env python3
 """A new operator's mistakes are named, and the most similar deliberate steps raise nothing."""
 
+import contextlib
 import json
 import pathlib
 import re
 import shutil
 import socket
+import struct
 import tempfile
 
 from support import expect, keyed, main, test
 from support.backup import Archive
 from support.cluster import reserve_port
 from support.restores import auto, findings, lose, new_archive, wait_for_finding, wait_for_reason, write
-from support.story import wait_until
+from support.story import patient, wait_until
 
 
 def succeed(story, node, *words):
@@ -191,6 +193,30 @@ def dropped_packets_are_not_blamed_on_tls(story):
         node = keyed.launch(story.server(NODE_ID="a", PEERS=f"b=127.0.0.1:{port}", CLUSTER_KEY=keyed.OLD))
         keyed.wait_for_problem(node, "a firewall drops the packets")
         expect("may refuse" not in node.log(), node.log())
+
+
+@test
+def a_proxy_that_resets_connections_does_not_flood_the_log(story):
+    """On a busy machine, many resets arrive before the node sees the connection, and others after."""
+    port = reserve_port(story)
+    with socket.create_server(("127.0.0.1", port)) as proxy:
+        proxy.settimeout(patient(60))
+        node = keyed.launch(story.server(NODE_ID="a", PEERS=f"b=127.0.0.1:{port}"))
+
+        def reset(reads):
+            with proxy.accept()[0] as connection, contextlib.suppress(ConnectionError):
+                connection.settimeout(patient(60))
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                if reads:
+                    connection.recv(1)
+
+        wait_until(lambda: reset(reads=True) or "the peer closed" in node.log(), 60, "the first reason")
+        for attempt in range(40):
+            reset(reads=attempt % 4 == 0)
+        log = node.log().partition("the peer closed")[2]
+        stalls = log.count("no response to the handshake")
+        expect("a proxy rejects" not in log and log.count("the peer closed") <= 2 + stalls, log)
+    keyed.wait_for_problem(node, "connection refused")  # a definite reason still replaces the last one
 
 
 @test

@@ -52,6 +52,7 @@ struct rpc_dial {
     uint64_t retired_at_ms;
     unsigned pause_ms;
     enum asking asking;
+    bool has_reason; /* `problem` says why the present channel cannot connect */
 
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -99,7 +100,10 @@ static void note_end(struct rpc_dial *dial, const struct rpc_link *link) {
     if (link->end.code == GRPC_STATUS_OK || link->end.code == GRPC_STATUS_CANCELLED)
         return;
     bool is_refusal = rpc__connect_problem(&link->end, dial->credentials != NULL, reason);
-    report(dial, link->dialled, reason, is_refusal);
+    /* An early reset comes at random between more definite reasons, so it replaces none. */
+    if (strcmp(reason, RPC__EARLY_RESET) != 0 || !dial->has_reason)
+        report(dial, link->dialled, reason, is_refusal);
+    dial->has_reason = true;
 }
 
 /* ---- Opening ------------------------------------------------------------------------------- */
@@ -113,6 +117,7 @@ static void on_opened(struct rpc__event *event, bool is_ok) {
     link->is_opening = false;
     if (is_ok && has_mark(&link->end.initial)) {
         set_problem(link->dial, &(struct rpc_dial_problem){0});
+        link->dial->has_reason = false;
         rpc__link_metadata_read(link, &link->end.initial);
         rpc__link_up(link);
     }
@@ -180,6 +185,7 @@ void rpc__dial_over(struct rpc_link *link) {
 
 static void move(struct rpc_dial *dial, const char *address) {
     grpc_channel *old = dial->channel;
+    dial->has_reason = false;
     dial->generation = rpc__credentials_generation(dial->credentials);
     dial->lookup_version = resolver_refresh(address, 0);
     dial->channel = rpc__channel_new(address, dial->credentials, &dial->config);

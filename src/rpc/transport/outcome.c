@@ -91,14 +91,15 @@ static void add_denied_user(const grpc_metadata_array *trailing, struct rpc_outc
 
 #define TIMED_OUT "connection timed out: the host is down, or a firewall drops the packets"
 
-/* At its deadline, gRPC shuts down a socket that is still connecting. The kernel reports that as a
- * reset, to connect() or to the handshake's first write. */
+static bool was_reset_early(const char *text) {
+    return (strstr(text, "connect to remote host") || strstr(text, "Handshake write failed")) &&
+           (strstr(text, "Connection reset") || strstr(text, "Broken pipe"));
+}
+
+/* gRPC may start the handshake on a socket that it has just shut down. */
 static bool has_timed_out(const char *text) {
-    if (strstr(text, "connect to remote host") &&
-        (strstr(text, "Connection reset") || strstr(text, "FD Shutdown")))
-        return true;
     return strstr(text, "tcp handshaker shutdown") || strstr(text, "connect() timed out") ||
-           strstr(text, "Handshake write failed");
+           strstr(text, "remote host: FD Shutdown") || strstr(text, "Handshake write failed");
 }
 
 /* Gives a refused connection one text. Releases of gRPC wrap the cause differently, as in "Secure
@@ -108,6 +109,8 @@ static const char *unify_refusal(const char *text) {
         return text;
     if (strstr(text, "http1.x server"))
         return RPC__NEVER_SENT ": Trying to connect an http1.x server";
+    if (was_reset_early(text))
+        return RPC__NEVER_SENT ": " RPC__EARLY_RESET;
     if (has_timed_out(text))
         return RPC__NEVER_SENT ": " TIMED_OUT;
     if (strstr(text, "Socket closed") || strstr(text, "Connection reset") ||
@@ -158,10 +161,12 @@ static const struct cause {
     /* The kernel accepts connections for a frozen process. A peer that refuses TLS responds. */
     {"Handshake read failed", NO_RESPONSE, true},
     {"timed out before receiving SETTINGS", NO_RESPONSE, true},
+    {RPC__EARLY_RESET, RPC__EARLY_RESET, true},
     {"imed out", TIMED_OUT, true},
     {"imeout", TIMED_OUT, true},
     {"wrong version number", "the peer does not use TLS" COMPARE, false},
     {"http1.x server", "the port serves HTTP, not peers", false},
+    {"ALPN", "the port serves TLS without HTTP/2: check the address and any proxy", false},
 };
 
 /* The peer closed the connection, or sent a TLS alert. No other error is blamed on TLS. */

@@ -9,6 +9,12 @@
 /* The trailer of a denied call: its user, as text to append to the error. */
 #define RPC__DENIED_USER "phalanx-denied-bin"
 
+/* At its deadline, gRPC shuts down a socket that is still connecting, and the kernel reports a
+ * reset. That looks the same as a reset from the other side. */
+#define RPC__EARLY_RESET \
+    "connection timed out or was reset, " \
+    "as when a firewall drops the packets or a proxy rejects it"
+
 /* Converts the status and trailers of a finished call. */
 void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_outcome);
 

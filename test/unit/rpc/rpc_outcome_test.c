@@ -82,18 +82,37 @@ static void dropped_packets_have_one_explanation(void **state) {
         FAILED "tcp handshaker shutdown",
         CONNECT "connect() timed out",
         CONNECT "Timeout occurred: FD Shutdown (connect() timed out)",
-        CONNECT "Connection reset by peer",
-        CONNECT "getsockopt(SO_ERROR): Connection reset by peer (104)",
         CONNECT "FD Shutdown",
         FAILED "Handshake write failed",
         FAILED "Handshake write failed (FD Shutdown (endpoint shutdown))",
-        FAILED "Handshake write failed (sendmsg: Connection reset by peer (104))",
     };
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         char problem[RPC_PROBLEM_BYTES_MAX];
         assert_false(is_refusal(texts[i], problem));
         assert_contains(problem, "a firewall drops the packets");
     }
+}
+
+/* That listener also gave these, and so did one that resets each connection. */
+static void an_early_reset_names_both_causes(void **state) {
+    (void)state;
+    const char *const texts[] = {
+        CONNECT "Connection reset by peer",
+        CONNECT "getsockopt(SO_ERROR): Connection reset by peer (104)",
+        FAILED "Handshake write failed (sendmsg: Connection reset by peer (104))",
+    };
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        char problem[RPC_PROBLEM_BYTES_MAX];
+        assert_false(is_refusal(texts[i], problem));
+        assert_contains(problem, "timed out or was reset");
+    }
+}
+
+static void a_port_without_http2_is_a_refusal(void **state) {
+    (void)state;
+    char problem[RPC_PROBLEM_BYTES_MAX];
+    assert_true(is_refusal(FAILED "Cannot check peer: missing selected ALPN property.", problem));
+    assert_contains(problem, "without HTTP/2");
 }
 
 static void a_refused_certificate_is_blamed_on_tls(void **state) {
@@ -131,6 +150,8 @@ int main(void) {
         cmocka_unit_test(a_refusal_has_one_text_in_every_release_of_grpc),
         cmocka_unit_test(only_a_peer_that_responds_is_said_to_refuse),
         cmocka_unit_test(dropped_packets_have_one_explanation),
+        cmocka_unit_test(an_early_reset_names_both_causes),
+        cmocka_unit_test(a_port_without_http2_is_a_refusal),
         cmocka_unit_test(a_refused_certificate_is_blamed_on_tls),
         cmocka_unit_test(an_unknown_error_is_quoted_and_not_blamed_on_tls),
         cmocka_unit_test(details_fit_one_line),
