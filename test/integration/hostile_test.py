@@ -332,7 +332,8 @@ def calls_without_a_message_excuse_no_rapid_resets(story):
     peak = 0
     with contextlib.suppress(OSError), resetter.connection:
         for _ in range(10 if IS_INSTRUMENTED else 100):
-            resetter.send(1000)
+            if not resetter.send(1000):
+                break
             peak = max(peak, victim.rss_mb())
     story.say(f"at most {peak:.0f} MB")
     expect(peak < 320 or IS_INSTRUMENTED, "the connection was closed late")
