@@ -57,6 +57,9 @@
  * real cause may have disconnected while gRPC still processes its data. */
 #define POSSIBLE_FACTOR 1024
 
+/* The least traffic that can cause suspicious growth. */
+#define FLOOD_BYTES_MIN (SUSPICIOUS_BYTES / POSSIBLE_FACTOR)
+
 /* Free memory that is worth a trim, and how often it is looked for. Less waits for TRIM_MS_MAX. */
 #define TRIM_BYTES (16 * MIB)
 #define TRIM_MS 1000
@@ -83,34 +86,35 @@ size_t rpc__guard_measure(const struct rpc__guard *guard) {
     return (size_t)(resident - shared) * (size_t)sysconf(_SC_PAGESIZE);
 }
 
-bool rpc__guard_is_to_blame(size_t grown_bytes, uint64_t own_bytes, uint64_t all_bytes) {
-    return grown_bytes / SUSPICIOUS_FACTOR > all_bytes &&
-           grown_bytes / POSSIBLE_FACTOR <= own_bytes;
-}
-
 /* A small call takes as much memory for each byte as a reset stream. But an ordinary connection
  * stops at its stream limit, so each connection that sends explains a bounded amount. */
 static bool is_beyond_a_surge(const struct rpc__guard *guard, size_t excess_bytes) {
-    uint64_t sent_bytes = rpc__connections_surge_bytes(SUSPICIOUS_BYTES / POSSIBLE_FACTOR);
+    uint64_t sent_bytes = rpc__connections_surge_bytes(FLOOD_BYTES_MIN);
     return excess_bytes > SUSPICIOUS_BYTES &&
            excess_bytes > guard->surge_began_bytes + POSSIBLE_FACTOR * sent_bytes;
 }
 
 /* Messages count as traffic too, because they may have waited in their windows for a long time. */
-static void suspect(struct rpc__guard *guard, size_t grown_bytes, size_t excess_bytes,
-                    uint64_t message_bytes) {
-    struct rpc__debtor debtor = rpc__connections_mark();
-    uint64_t all_bytes = debtor.all_received_bytes + message_bytes - guard->marked_message_bytes;
+static bool is_from_tiny_calls(const struct rpc__guard *guard, size_t excess_bytes,
+                               uint64_t message_bytes) {
+    uint64_t traffic_bytes =
+        rpc__connections_surge_bytes(UINT64_MAX) + message_bytes - guard->surge_began_message_bytes;
+    return excess_bytes > guard->surge_began_bytes + SUSPICIOUS_FACTOR * traffic_bytes;
+}
+
+/* gRPC can read megabytes at once, and then parse them for many ticks. So growth and traffic are
+ * compared over the whole surge. */
+void rpc__guard_check_surge(struct rpc__guard *guard, size_t excess_bytes, uint64_t message_bytes) {
+    (void)rpc__connections_mark();
     if (guard->surge_began_bytes == 0) {
         guard->surge_began_bytes = excess_bytes;
+        guard->surge_began_message_bytes = message_bytes;
         rpc__connections_begin_surge();
     }
-    /* The first mark only tells where the next one starts from. */
-    if (guard->is_suspicious && is_beyond_a_surge(guard, excess_bytes) &&
-        rpc__guard_is_to_blame(grown_bytes, debtor.received_bytes, all_bytes))
+    struct rpc__debtor debtor = rpc__connections_surge_debtor(FLOOD_BYTES_MIN);
+    if (debtor.debt_bytes >= FLOOD_BYTES_MIN && is_beyond_a_surge(guard, excess_bytes) &&
+        is_from_tiny_calls(guard, excess_bytes, message_bytes))
         rpc__connection_shed(debtor.index);
-    guard->is_suspicious = true;
-    guard->marked_message_bytes = message_bytes;
 }
 
 static size_t distance(size_t a, size_t b) {
@@ -232,9 +236,7 @@ static void tick(struct rpc__guard *guard) {
     if (grown_bytes > 0 && is_too_much(guard, bytes))
         relieve(guard, unexplained_bytes);
     else if (grown_bytes > 0 && excess_bytes > SURGE_BYTES)
-        suspect(guard, grown_bytes, excess_bytes, messages);
-    else
-        guard->is_suspicious = false;
+        rpc__guard_check_surge(guard, excess_bytes, messages);
     guard->ticks = grown_bytes == 0 ? guard->ticks + 1 : 0;
     if (grown_bytes == 0)
         trim(guard, bytes);

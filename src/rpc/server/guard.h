@@ -25,10 +25,9 @@ struct rpc__guard {
     uint64_t trim_at_ms;
     uint64_t sweep_at_ms;
     uint64_t seen_shortages;
-    unsigned ticks;     /* without growth */
-    bool is_suspicious; /* the last tick marked what the connections had received */
-    uint64_t marked_message_bytes;
+    unsigned ticks;           /* without growth */
     size_t surge_began_bytes; /* growth beyond the ledger at the first mark; 0: there is no surge */
+    uint64_t surge_began_message_bytes;
 };
 
 /* The guard runs for as long as the server serves requests. */
@@ -44,8 +43,9 @@ size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_
 size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_bytes);
 bool rpc__guard_is_worth_a_trim(const struct rpc__heap *trimmed, const struct rpc__heap *now,
                                 size_t worth_bytes);
-/* Whether a growth comes from a connection, by what it and all connections have sent meanwhile. */
-bool rpc__guard_is_to_blame(size_t grown_bytes, uint64_t own_bytes, uint64_t all_bytes);
+/* Begins or continues a surge, in which memory has grown by `excess_bytes` beyond the ledger.
+ * Closes a connection that floods the server. */
+void rpc__guard_check_surge(struct rpc__guard *guard, size_t excess_bytes, uint64_t message_bytes);
 /* Whether a connection's undelivered traffic is to blame for a lack of memory. */
 bool rpc__guard_is_guilty(uint64_t debt_bytes, size_t unexplained_bytes, size_t ledger_bytes);
 

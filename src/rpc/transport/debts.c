@@ -11,6 +11,7 @@ static struct account {
     struct rpc__traffic marked;
     int64_t debt_bytes;
     uint64_t surge_bytes;
+    bool is_open_client; /* at the last mark */
 } accounts[OPEN_FILES_MAX];
 
 /* Updates the debt of a connection, and returns what was read from it since the last mark. */
@@ -33,12 +34,11 @@ struct rpc__debtor rpc__connections_mark(void) {
     size_t end = rpc__connections_end();
     for (size_t i = 0; i < end; i++) {
         struct rpc__traffic traffic;
-        if (!rpc__connection_traffic(i, &traffic))
-            continue;
-        uint64_t bytes = mark(&accounts[i], traffic);
-        uint64_t all_bytes = most.all_received_bytes += bytes;
+        bool is_open_client = rpc__connection_traffic(i, &traffic);
+        uint64_t bytes = is_open_client ? mark(&accounts[i], traffic) : 0;
+        accounts[i].is_open_client = is_open_client;
         if (bytes > 0 && accounts[i].debt_bytes > (int64_t)most.debt_bytes)
-            most = (struct rpc__debtor){i, (uint64_t)accounts[i].debt_bytes, bytes, all_bytes};
+            most = (struct rpc__debtor){i, (uint64_t)accounts[i].debt_bytes};
     }
     return most;
 }
@@ -55,6 +55,16 @@ uint64_t rpc__connections_surge_bytes(uint64_t each_bytes_max) {
     for (size_t i = 0; i < end; i++)
         bytes += least(accounts[i].surge_bytes, each_bytes_max);
     return bytes;
+}
+
+struct rpc__debtor rpc__connections_surge_debtor(uint64_t sent_bytes_min) {
+    struct rpc__debtor most = {0};
+    size_t end = rpc__connections_end();
+    for (size_t i = 0; i < end; i++)
+        if (accounts[i].is_open_client && accounts[i].surge_bytes >= sent_bytes_min &&
+            accounts[i].debt_bytes > (int64_t)most.debt_bytes)
+            most = (struct rpc__debtor){i, (uint64_t)accounts[i].debt_bytes};
+    return most;
 }
 
 void rpc__connection_shed(size_t index) {

@@ -7,9 +7,7 @@
 
 struct rpc__debtor {
     size_t index;
-    uint64_t debt_bytes;         /* sent beyond its delivered messages; 0: there is no debtor */
-    uint64_t received_bytes;     /* since the last mark */
-    uint64_t all_received_bytes; /* sent by all clients since the last mark */
+    uint64_t debt_bytes; /* sent beyond its delivered messages; 0: there is no debtor */
 };
 /* Returns the client with the highest debt among those that have sent data since the last call. */
 struct rpc__debtor rpc__connections_mark(void);
@@ -18,5 +16,8 @@ void rpc__connection_shed(size_t index);
  * connection that was shed counts for nothing. */
 void rpc__connections_begin_surge(void);
 uint64_t rpc__connections_surge_bytes(uint64_t each_bytes_max);
+/* Returns the client with the highest debt at the last mark, among those that have sent at least
+ * `sent_bytes_min` since the surge began. */
+struct rpc__debtor rpc__connections_surge_debtor(uint64_t sent_bytes_min);
 
 #endif

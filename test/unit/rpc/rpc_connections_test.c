@@ -94,7 +94,6 @@ static void traffic_counts_when_it_is_read_and_not_when_it_arrives(void **state)
         assert_int_equal(recv(fd, unread, 1000, 0), 1000);
         struct rpc__debtor debtor = rpc__connections_mark();
         assert_int_equal(debtor.index, fd);
-        assert_int_equal(debtor.received_bytes, 1000);
         assert_int_equal(debtor.debt_bytes, total);
     }
 }
@@ -104,11 +103,12 @@ static void discarded_data_does_not_hide_the_next_debtor(void **state) {
     int closed = given_a_connection_with_unread_data();
     int next = given_a_connection_with_unread_data();
     (void)rpc__connections_mark();
+    rpc__connections_begin_surge();
     rpc__connection_shed((size_t)closed);
     assert_int_equal(recv(next, unread, 1000, 0), 1000);
     struct rpc__debtor debtor = rpc__connections_mark();
     assert_int_equal(debtor.index, next);
-    assert_int_equal(debtor.all_received_bytes, 1000);
+    assert_int_equal(rpc__connections_surge_bytes(UINT64_MAX), 1000);
 }
 
 static void a_surge_counts_recent_traffic_up_to_a_limit_for_each_connection(void **state) {

@@ -50,13 +50,6 @@ static void a_client_that_only_watches_is_not_blamed(void **state) {
     assert_false(rpc__guard_is_guilty(MIB, 60 * MIB, 70 * MIB));
 }
 
-static void one_of_many_bulk_writers_is_not_blamed(void **state) {
-    (void)state;
-    assert_false(rpc__guard_is_to_blame(15 * MIB, 50 * KIB, 15 * MIB));
-    assert_true(rpc__guard_is_to_blame(90 * MIB, MIB, 2 * MIB));
-    assert_false(rpc__guard_is_to_blame(90 * MIB, KIB, 2 * MIB));
-}
-
 /* In MiB: resident, allocated and free. */
 static bool trims(struct rpc__heap trimmed, struct rpc__heap now) {
     return rpc__guard_is_worth_a_trim(&trimmed, &now, 16);
@@ -84,7 +77,6 @@ int main(void) {
         cmocka_unit_test(messages_explain_growth_that_comes_after_them),
         cmocka_unit_test(old_messages_explain_nothing),
         cmocka_unit_test(a_client_that_only_watches_is_not_blamed),
-        cmocka_unit_test(one_of_many_bulk_writers_is_not_blamed),
         cmocka_unit_test(untouched_allocations_do_not_hide_freed_memory),
         cmocka_unit_test(unmapped_responses_do_not_hide_freed_memory),
         cmocka_unit_test(a_trim_that_would_return_nothing_is_left_out),
