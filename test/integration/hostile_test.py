@@ -17,6 +17,7 @@ from support.story import IS_INSTRUMENTED, allow_files, is_soon, patient, wait_u
 ANSWER_SECONDS = 2
 BACK_SECONDS = 15
 SLACK_MB = 48  # what malloc keeps for later
+FLOOD_MEMORY_MB = 8192  # the guard tolerates more on a larger node
 
 
 # ---- The victim ---------------------------------------------------------------------------------
@@ -281,12 +282,12 @@ def check_rapid_resets(story, victim):
 
 @test
 def survives_rapid_resets(story):
-    check_rapid_resets(story, Victim(story))
+    check_rapid_resets(story, Victim(story, MEMORY_MB=FLOOD_MEMORY_MB))
 
 
 @test
 def survives_rapid_resets_with_four_threads(story):
-    check_rapid_resets(story, Victim(story, GRPC_THREADS=4))
+    check_rapid_resets(story, Victim(story, MEMORY_MB=FLOOD_MEMORY_MB, GRPC_THREADS=4))
 
 
 @test
@@ -317,7 +318,7 @@ def small_calls_on_many_connections_are_no_rapid_resets(story):
 
 @test
 def calls_without_a_message_excuse_no_rapid_resets(story):
-    victim = Victim(story)
+    victim = Victim(story, MEMORY_MB=FLOOD_MEMORY_MB)
     resetter = Resetter(victim, b"/phalanx.v1.KVService/Put")
     resetter.connection.settimeout(60)
     for _ in range(200):

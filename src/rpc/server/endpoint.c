@@ -48,6 +48,10 @@ static size_t within(size_t value, size_t min, size_t max) {
     return value < max ? value : max;
 }
 
+size_t rpc__endpoint_streams_max(size_t memory_bytes) {
+    return within(memory_bytes / MEMORY_BYTES_PER_STREAM, STREAMS_MIN, STREAMS_MAX);
+}
+
 static grpc_arg duration_arg(const char *key, uint64_t ms, int default_ms) {
     return rpc__integer_arg(key, ms > 0 ? (int)ms : default_ms);
 }
@@ -57,7 +61,7 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
     const struct rpc_server *server = endpoint->server;
     size_t memory_bytes = server->memory_bytes;
     size_t window_bytes = admission_window_bytes(memory_bytes);
-    size_t streams = within(memory_bytes / MEMORY_BYTES_PER_STREAM, STREAMS_MIN, STREAMS_MAX);
+    size_t streams = rpc__endpoint_streams_max(memory_bytes);
     if (server->streams_max > 0 && server->streams_max < streams && endpoint != server->endpoints)
         streams = server->streams_max; /* not for the gateway, whose connections serve many */
     grpc_arg list[] = {

@@ -11,6 +11,8 @@ void rpc__ports_start(struct rpc_server *server);
 void rpc__ports_close(struct rpc_server *server);
 /* After the queues are made. */
 void rpc__endpoints_open(struct rpc_server *server, const struct rpc_server_config *config);
+/* The highest limit on concurrent calls that any connection gets. */
+size_t rpc__endpoint_streams_max(size_t memory_bytes);
 bool rpc__endpoint_serves(const struct rpc__endpoint *endpoint, const struct rpc__route *route);
 /* Whether the listener on which a call arrived lets this caller use the method. */
 struct rpc__error rpc__endpoint_check(const struct rpc_call *call);

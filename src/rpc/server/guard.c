@@ -11,6 +11,7 @@
 #include "os/clock.h"
 #include "os/cpu_timer.h"
 #include "rpc/server/call.h"
+#include "rpc/server/endpoint.h"
 #include "rpc/transport/connections.h"
 #include "rpc/transport/debts.h"
 
@@ -36,9 +37,12 @@
 #define CAN_MEASURE true
 #endif
 
-/* Growth above the recent baseline that one connection may cause. This is the memory of ten
+/* Growth above the recent baseline that one connection may always cause. This is the memory of ten
  * thousand calls that gRPC has received but not yet delivered. */
 #define SUSPICIOUS_BYTES (128 * MIB)
+
+/* The memory of a small call, with a margin. */
+#define CALL_BYTES_MAX (2 * ADMISSION_CALL_BYTES)
 
 /* Growth from which a surge begins: the guard then records what each connection sends. */
 #define SURGE_BYTES (16 * MIB)
@@ -89,8 +93,10 @@ size_t rpc__guard_measure(const struct rpc__guard *guard) {
 /* A small call takes as much memory for each byte as a reset stream. But an ordinary connection
  * stops at its stream limit, so each connection that sends explains a bounded amount. */
 static bool is_beyond_a_surge(const struct rpc__guard *guard, size_t excess_bytes) {
-    uint64_t sent_bytes = rpc__connections_surge_bytes(FLOOD_BYTES_MIN);
-    return excess_bytes > SUSPICIOUS_BYTES &&
+    size_t calls_bytes = guard->streams_max * CALL_BYTES_MAX;
+    size_t each_bytes = calls_bytes > SUSPICIOUS_BYTES ? calls_bytes : SUSPICIOUS_BYTES;
+    uint64_t sent_bytes = rpc__connections_surge_bytes(each_bytes / POSSIBLE_FACTOR);
+    return excess_bytes > each_bytes &&
            excess_bytes > guard->surge_began_bytes + POSSIBLE_FACTOR * sent_bytes;
 }
 
@@ -113,8 +119,11 @@ void rpc__guard_check_surge(struct rpc__guard *guard, size_t excess_bytes, uint6
     }
     struct rpc__debtor debtor = rpc__connections_surge_debtor(FLOOD_BYTES_MIN);
     if (debtor.debt_bytes >= FLOOD_BYTES_MIN && is_beyond_a_surge(guard, excess_bytes) &&
-        is_from_tiny_calls(guard, excess_bytes, message_bytes))
+        is_from_tiny_calls(guard, excess_bytes, message_bytes)) {
         rpc__connection_shed(debtor.index);
+        /* Memory may keep growing, which must not be blamed on what the others sent earlier. */
+        rpc__connections_begin_surge();
+    }
 }
 
 static size_t distance(size_t a, size_t b) {
@@ -163,7 +172,7 @@ static uint64_t message_bytes(const struct rpc__guard *guard) {
  * of calls, so for these classes only calls that delivered their message count. */
 static size_t allowance(const struct rpc__guard *guard) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
-    size_t bytes = 2 * ADMISSION_CALL_BYTES * atomic_load(&server->in_flight);
+    size_t bytes = CALL_BYTES_MAX * atomic_load(&server->in_flight);
     for (enum admission_class class = 0; class < (enum admission_class)ADMISSION_CLASSES; class ++)
         if (class != ADMISSION_CALLS && class != ADMISSION_SMALL_REQUESTS &&
             class != ADMISSION_BULK_REQUESTS && class != ADMISSION_SLOW_REQUESTS)
@@ -291,7 +300,9 @@ static void bound_free_memory(size_t memory_bytes) {
 }
 
 void rpc__guard_start(struct rpc__guard *guard) {
-    bound_free_memory(CONTAINER_OF(guard, struct rpc_server, guard)->memory_bytes);
+    size_t memory_bytes = CONTAINER_OF(guard, struct rpc_server, guard)->memory_bytes;
+    bound_free_memory(memory_bytes);
+    guard->streams_max = rpc__endpoint_streams_max(memory_bytes);
     guard->statm = CAN_MEASURE ? open("/proc/self/statm", O_RDONLY | O_CLOEXEC) : -1;
     worker_start(&guard->worker, "memory guard", run, guard);
 }

@@ -17,6 +17,7 @@ struct rpc__heap {
 struct rpc__guard {
     struct worker worker;
     int statm;                   /* open on /proc/self/statm; -1: nothing can be watched */
+    size_t streams_max;          /* of one connection */
     size_t last_bytes;           /* at the last tick */
     size_t calm_bytes;           /* baseline of recent memory use; 0: unknown */
     uint64_t calm_message_bytes; /* message bytes received as of that baseline */

@@ -135,6 +135,43 @@ static void a_flood_that_has_disconnected_hides_no_other(void **state) {
     assert_true(is_closed(flood));
 }
 
+/* gRPC still parses what it has read from the closed connection. */
+static void an_unfinished_upload_stays_after_a_flood_is_closed(void **state) {
+    (void)state;
+    struct client writer = given_a_client();
+    struct client flood = given_a_client();
+    given_a_surge();
+    read_from(writer, 512 * KIB);
+    read_from(flood, 3 * MIB);
+    grow_by(400 * MIB);
+    assert_true(is_closed(flood));
+    assert_false(is_closed(writer));
+}
+
+static void a_flood_that_reconnects_gets_no_new_allowance(void **state) {
+    (void)state;
+    struct client first = given_a_client();
+    given_a_surge();
+    read_from(first, MIB);
+    grow_by(140 * MIB);
+    struct client second = given_a_client();
+    read_from(second, 256 * KIB);
+    grow_by(TICK_BYTES);
+    assert_true(is_closed(second));
+}
+
+static void a_connection_may_fill_a_high_stream_limit_but_no_more(void **state) {
+    (void)state;
+    struct client client = given_a_client();
+    given_a_surge();
+    guard.streams_max = 16384;
+    read_from(client, 3 * MIB);
+    grow_by(300 * MIB);
+    assert_false(is_closed(client));
+    grow_by(100 * MIB);
+    assert_true(is_closed(client));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flood_that_is_read_at_once_is_closed),
@@ -143,6 +180,9 @@ int main(void) {
         cmocka_unit_test(a_writer_with_little_undelivered_data_stays),
         cmocka_unit_test(an_old_debt_is_not_blamed_and_hides_no_flood),
         cmocka_unit_test(a_flood_that_has_disconnected_hides_no_other),
+        cmocka_unit_test(an_unfinished_upload_stays_after_a_flood_is_closed),
+        cmocka_unit_test(a_flood_that_reconnects_gets_no_new_allowance),
+        cmocka_unit_test(a_connection_may_fill_a_high_stream_limit_but_no_more),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
