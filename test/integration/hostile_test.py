@@ -242,6 +242,9 @@ class Resetter:
     def __init__(self, victim, path):
         self.connection = victim.connect()
         self.connection.sendall(HELLO)
+        # Until this acknowledgment, gRPC 1.83 accepts only as many streams in total as it allows at once.
+        self.connection.recv(1, socket.MSG_PEEK)
+        self.connection.sendall(frame(SETTINGS, ACK))
         self.headers = request_headers(path)
         self.stream = 1
 
@@ -314,6 +317,19 @@ def small_calls_on_many_connections_are_no_rapid_resets(story):
                 expect(head := frames.read(9), "the connection was closed after", responses, "responses")
                 frames.read(int.from_bytes(head[:3], "big"))
                 responses += head[3] == DATA
+
+
+@test
+def a_client_of_a_large_node_may_cancel_as_many_calls_as_it_may_open(story):
+    resetter = Resetter(Victim(story, MEMORY_MB=32768, GRPC_THREADS=1), b"/phalanx.v1.KVService/Put")
+    with resetter.connection as connection:
+        resetter.send(1000 if IS_INSTRUMENTED else 16_000)
+        connection.settimeout(patient(60))
+        connection.sendall(frame(PING, payload=b"the end."))
+        received = b""
+        while b"the end." not in received:
+            received += (data := connection.recv(1 << 16))
+            expect(data, "the connection was closed")
 
 
 @test
