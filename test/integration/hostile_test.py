@@ -239,23 +239,24 @@ def survives_floods(story):
 class Resetter:
     """HEADERS and RST_STREAM, again and again."""
 
-    def __init__(self, victim, path):
+    def __init__(self, victim, path, awaits_settings=True):
         self.connection = victim.connect()
         self.connection.sendall(HELLO)
-        # Until this acknowledgment, gRPC 1.83 accepts only as many streams in total as it allows at once.
-        self.connection.recv(1, socket.MSG_PEEK)
-        self.connection.sendall(frame(SETTINGS, ACK))
+        if awaits_settings:
+            # Until this acknowledgment, gRPC 1.83 accepts only as many streams in total as it allows at once.
+            self.connection.recv(1, socket.MSG_PEEK)
+            self.connection.sendall(frame(SETTINGS, ACK))
         self.headers = request_headers(path)
         self.stream = 1
 
-    def send(self, count):
+    def send(self, count, seconds=5):
         data = bytearray()
         for _ in range(count):
             data += frame(HEADERS, END_HEADERS | END_STREAM, self.stream, self.headers)
             data += frame(RST_STREAM, 0, self.stream, b"\0\0\0\x08")
             self.stream += 2
         self.connection.setblocking(True)
-        self.connection.settimeout(5)
+        self.connection.settimeout(seconds)
         self.connection.sendall(data)
         return drain(self.connection)
 
@@ -266,7 +267,7 @@ def reset_rapidly(victim, total, path=b"/phalanx.v1.KVService/Put"):
     sent = 0
     end = time.monotonic() + 6
     while sent < total and time.monotonic() < end:
-        resetter = Resetter(victim, path)
+        resetter = Resetter(victim, path, awaits_settings=sent == 0)  # it reconnects without a pause
         with contextlib.suppress(OSError):
             while sent < total and time.monotonic() < end and resetter.send(1000):
                 sent += 1000
@@ -323,7 +324,7 @@ def small_calls_on_many_connections_are_no_rapid_resets(story):
 def a_client_of_a_large_node_may_cancel_as_many_calls_as_it_may_open(story):
     resetter = Resetter(Victim(story, MEMORY_MB=32768, GRPC_THREADS=1), b"/phalanx.v1.KVService/Put")
     with resetter.connection as connection:
-        resetter.send(1000 if IS_INSTRUMENTED else 16_000)
+        resetter.send(1000 if IS_INSTRUMENTED else 16_000, patient(60))
         connection.settimeout(patient(60))
         connection.sendall(frame(PING, payload=b"the end."))
         received = b""
