@@ -1,11 +1,10 @@
 #include "phalanx/client/denial.h"
 
-#include "base/text.h"
+#include "phalanx/client/messages.h"
 
 #include <inttypes.h>
 
 #define SHOWN_SPANS_MAX 3 /* for each permission */
-#define SHOWN_KEY_BYTES_MAX 120
 
 /* The keys that need one of the two permissions. */
 struct spans {
@@ -16,15 +15,6 @@ struct spans {
 struct needs {
     struct spans read, write;
 };
-
-static struct failure quote(struct bytes key) {
-    struct failure quoted = {0};
-    struct text_writer w = text_writer_of(quoted.text, sizeof quoted.text - 1);
-    text_put(&w, "\"");
-    bool is_whole = text_put_escaped(&w, key, SHOWN_KEY_BYTES_MAX) == key.len;
-    text_put(&w, is_whole ? "\"" : "...\"");
-    return quoted;
-}
 
 static void add(struct spans *spans, const struct failure *name) {
     if (strstr(spans->shown.text, name->text) == NULL && spans->count++ < SHOWN_SPANS_MAX)
@@ -37,15 +27,16 @@ static void add_span(struct spans *spans, struct bytes key, struct bytes end) {
     struct failure name = {0};
     const struct bytes zero = bytes_of("", 1);
     if (end.len == 0)
-        failure_print(&name, "the key %s", quote(key).text);
+        failure_print(&name, "the key %s", cli_quote_key(key).text);
     else if (bytes_equal(end, zero) && bytes_compare(key, zero) <= 0)
         failure_print(&name, "all keys");
     else if (bytes_equal(end, zero))
-        failure_print(&name, "all keys from %s on", quote(key).text);
+        failure_print(&name, "all keys from %s on", cli_quote_key(key).text);
     else if (key.len <= sizeof memory && bytes_equal(end, kv_prefix_span(key, memory).end))
-        failure_print(&name, "the prefix %s", quote(key).text);
+        failure_print(&name, "the prefix %s", cli_quote_key(key).text);
     else
-        failure_print(&name, "the keys from %s to %s", quote(key).text, quote(end).text);
+        failure_print(&name, "the keys from %s to %s", cli_quote_key(key).text,
+                      cli_quote_key(end).text);
     add(spans, &name);
 }
 
@@ -132,7 +123,7 @@ void cli_denial_explain(const char *login, const struct kv_request *request,
         return; /* no role would help, as on a port for peers */
     if (login[0] != '\0' && !strstr(error->text, "(user ")) /* etcd names no user */
         failure_print(error, "%s (user %s)", error->text,
-                      quote(bytes_of(login, strcspn(login, ":"))).text);
+                      cli_quote_key(bytes_of(login, strcspn(login, ":"))).text);
     failure_print(error, "%s; the request needs %s", error->text,
                   describe_needs(request, txn).text);
 }

@@ -1,9 +1,12 @@
 #include "phalanx/client/messages.h"
 
+#include "base/text.h"
 #include "phalanx/client/retry.h"
 #include "phalanx/client/tls.h"
 
 #include <string.h>
+
+#define SHOWN_KEY_BYTES_MAX 120
 
 struct cli_advice {
     const char *unavailable;
@@ -94,4 +97,13 @@ struct failure cli_describe_failures(char (*addresses)[ADDRESS_BYTES_MAX],
                 (strstr(failures[i].detail, "cannot connect") != NULL) == unreachable)
                 describe(&text, addresses[i], &failures[i]);
     return text;
+}
+
+struct failure cli_quote_key(struct bytes key) {
+    struct failure quoted = {0};
+    struct text_writer w = text_writer_of(quoted.text, sizeof quoted.text - 1);
+    text_put(&w, "\"");
+    bool is_whole = text_put_escaped(&w, key, SHOWN_KEY_BYTES_MAX) == key.len;
+    text_put(&w, is_whole ? "\"" : "...\"");
+    return quoted;
 }

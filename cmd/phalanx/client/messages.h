@@ -27,4 +27,7 @@ struct failure cli_describe_failures(char (*addresses)[ADDRESS_BYTES_MAX],
                                      const struct rpc_outcome *failures, size_t last_asked,
                                      enum cli_exit end);
 
+/* A key for a message: quoted, escaped, and shortened if it is long. */
+struct failure cli_quote_key(struct bytes key);
+
 #endif
