@@ -38,7 +38,7 @@ class Migration:
 
     def switch(self, importing):
         self.source.ok("put", "last", "v")
-        wait_until(lambda: self.target.ok("scan", "last") or importing.poll(), 60, "the last change")
+        wait_until(lambda: self.target("get", "last")[0] == OK or importing.poll(), 60, "the last change")
         importing.send_signal(signal.SIGINT)
         self.expect_success(importing)
 
@@ -115,7 +115,7 @@ def a_failed_switch_keeps_what_was_written_to_the_target(story):
     importing = migration.follow()
     migration.target.ok("put", "early", "v")
     fail_to_switch(migration, importing)
-    expect(migration.target.ok("scan", "early"))
+    expect(migration.target.ok("get", "early"))
 
 
 @test
