@@ -122,6 +122,8 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
         txn = cli_batch_nest(batch->ops, batch->op_count, lists);
     struct kv_response response;
     enum cli_exit end = cli_batch_commit(batch->caller, command, &txn, &response);
+    if (batch->observer != NULL)
+        batch->observer(batch->observer_context, batch, end == CLI_EXIT_OK ? &response : NULL);
     if (end == CLI_EXIT_OK) {
         batch->sent += batch->op_count;
         cli_progress_add(batch->progress, batch->op_count, batch->bytes);

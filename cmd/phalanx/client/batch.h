@@ -20,10 +20,19 @@
 struct kv_txn cli_batch_nest(const struct kv_op *ops, size_t count,
                              struct kv_op ret_lists[static CLI_BATCH_LIST_OPS]);
 
+struct cli_batch;
+
+/* Called after each send, while the batch still has its operations. `response` is NULL if the send
+ * failed. */
+typedef void cli_batch_observer(void *context, const struct cli_batch *batch,
+                                const struct kv_response *response);
+
 struct cli_batch {
     struct cli_caller *caller;
     const char *command;
     struct cli_progress *progress;
+    cli_batch_observer *observer; /* may be NULL */
+    void *observer_context;
     uint64_t sent;            /* changes that were carried out */
     uint64_t cluster_id;      /* of the target; 0: not known yet */
     bool has_changed_cluster; /* cli_batch_check_cluster() has failed */

@@ -42,6 +42,7 @@ struct cli_caller {
     enum rpc_code expected; /* of the next request; RPC_OK: nothing special */
     bool expects_too_large; /* likewise */
     bool was_too_large;     /* the newest request, if that was expected */
+    bool was_retried;       /* the newest request */
     struct cli_refusal refusal;
     uint64_t retry_at_ms; /* after a refusal; 0: at once */
     uint64_t generation;  /* of the credentials, when the newest request began */
@@ -197,6 +198,10 @@ struct cli_pool *cli_caller_probes(const struct cli_caller *caller, size_t index
 
 enum rpc_code cli_caller_code(const struct cli_caller *caller) {
     return caller->code;
+}
+
+bool cli_caller_was_retried(const struct cli_caller *caller) {
+    return caller->was_retried;
 }
 
 uint64_t cli_caller_dialed_at_ms(const struct cli_caller *caller) {
@@ -438,6 +443,7 @@ static enum cli_exit conclude(const struct pursuit *p, const char *command,
     bool is_expected = p->outcome.code == p->caller->expected || p->caller->was_too_large;
     p->caller->expects_too_large = false;
     p->caller->expected = RPC_OK;
+    p->caller->was_retried = p->sent_count > 0;
     if (cli_remedy_of(&p->outcome) == CLI_FINAL)
         cli_refusal_note_success(&p->caller->refusal, p->begun_at_ms);
     if (end == CLI_EXIT_OK || is_expected)

@@ -76,6 +76,8 @@ enum cli_exit cli_caller_change(struct cli_caller *caller, const char *command,
 
 /* How the newest request of those above ended. */
 enum rpc_code cli_caller_code(const struct cli_caller *caller);
+/* Whether the newest request, which succeeded, needed more than one attempt. */
+bool cli_caller_was_retried(const struct cli_caller *caller);
 
 /* A command that goes on after a refusal (CLI_BACK_OFF in retry.h) leaves the servers alone for up
  * to a minute, or until its credentials change on disk. The first function says whether that time

@@ -1,5 +1,6 @@
 #include "phalanx/import/copy.h"
 
+#include "phalanx/client/messages.h"
 #include "phalanx/client/pager.h"
 #include "phalanx/output/output.h"
 
@@ -34,6 +35,8 @@ enum cli_exit cli_copy_init(struct cli_copy *copy, const struct cli_flags *flags
                                 : CLI_COPY_ALONE,
     };
     copy->batch = cli_batch_new(caller, command, &copy->progress);
+    copy->batch->observer = cli_own_writes_add_batch;
+    copy->batch->observer_context = &copy->own;
     copy->reader = cli_caller_new_beside(caller, flags);
     CHECK(copy->reader != NULL); /* the addresses are those of `caller` */
     if (flags->follows)
@@ -44,6 +47,7 @@ enum cli_exit cli_copy_init(struct cli_copy *copy, const struct cli_flags *flags
 void cli_copy_close(struct cli_copy *copy) {
     cli_progress_close(&copy->progress);
     cli_leases_close(&copy->leases);
+    cli_own_writes_close(&copy->own);
     cli_batch_free(copy->batch);
     cli_caller_free(copy->reader);
 }
@@ -83,7 +87,21 @@ static enum cli_exit put(struct walk *walk, const struct kv_item *item) {
     return CLI_EXIT_OK;
 }
 
-static enum cli_exit delete (struct walk *walk, const struct kv_item *item) {
+static enum cli_exit overwrite(struct walk *walk) {
+    const struct cli_copy *copy = walk->copy;
+    if (copy->mode != CLI_COPY_ALONE || cli_own_writes_include(&copy->own, walk->found))
+        return put(walk, walk->wanted);
+    cli_error("%s: another client has changed the key %s on the target, so the copy is incomplete; "
+              "to discard all such writes, import again with -replace",
+              copy->command, cli_quote_key(walk->found->key).text);
+    return CLI_EXIT_PRECONDITION;
+}
+
+static enum cli_exit delete_or_keep(struct walk *walk, const struct kv_item *item) {
+    if (walk->copy->mode != CLI_COPY_REPLACE && !cli_own_writes_include(&walk->copy->own, item)) {
+        walk->copy->kept_count++;
+        return CLI_EXIT_OK;
+    }
     const struct kv_op op = {.kind = KV_OP_DELETE, .delete.span.key = item->key};
     return cli_batch_add(walk->copy->batch, &op, 1);
 }
@@ -130,11 +148,13 @@ static enum cli_exit next_found(struct walk *walk) {
 static enum cli_exit settle(struct walk *walk) {
     int order = order_of(walk);
     enum cli_exit end = CLI_EXIT_OK;
-    if (order > 0 && walk->copy->mode == CLI_COPY_REPLACE)
-        end = delete (walk, walk->found);
-    else if (order < 0 || (order == 0 && !is_equal(walk)))
+    if (order > 0)
+        end = delete_or_keep(walk, walk->found);
+    else if (order < 0)
         end = put(walk, walk->wanted);
-    else if (order == 0)
+    else if (!is_equal(walk))
+        end = overwrite(walk);
+    else
         walk->copy->present_count++;
     if (end == CLI_EXIT_OK)
         end = cli_leases_renew(&walk->copy->leases);
@@ -160,6 +180,8 @@ static enum cli_exit check(struct walk *walk) {
         if (end != CLI_EXIT_OK)
             return end;
     }
+    cli_own_writes_add_revisions(&walk->copy->own, 0, walk->pager.request.range.revision);
+    walk->copy->is_checked = true;
     return CLI_EXIT_OK;
 }
 
@@ -192,11 +214,12 @@ static enum cli_exit walk_with(struct cli_copy *copy, const struct cli_copy_sour
 }
 
 enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source *source) {
-    return copy->mode == CLI_COPY_ALONE ? walk_with(copy, source, check) : CLI_EXIT_OK;
+    bool is_needed = copy->mode == CLI_COPY_ALONE && !copy->is_checked;
+    return is_needed ? walk_with(copy, source, check) : CLI_EXIT_OK;
 }
 
 enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source) {
-    copy->source_count = copy->present_count = copy->leaseless_count = 0;
+    copy->source_count = copy->present_count = copy->leaseless_count = copy->kept_count = 0;
     cli_batch_discard(copy->batch); /* what a failed attempt has left is out of date */
     cli_progress_init(&copy->progress, copy->command, "keys", false);
     enum cli_exit end = walk_with(copy, source, change);
@@ -228,6 +251,9 @@ void cli_copy_print_raise(const struct cli_copy *copy) {
 void cli_copy_print(struct cli_copy *copy, bool is_json, int64_t revision,
                     const char *left_behind) {
     cli_progress_close(&copy->progress);
+    if (copy->mode == CLI_COPY_ALONE && copy->kept_count > 0)
+        cli_error("%s: warning: %" PRIu64 " keys that other clients wrote to the target were kept",
+                  copy->command, copy->kept_count);
     if (is_json) {
         print_json(copy, revision, left_behind);
         return;

@@ -5,6 +5,7 @@
 
 #include "phalanx/client/batch.h"
 #include "phalanx/import/leases.h"
+#include "phalanx/import/own_writes.h"
 
 /* Where the keys come from. */
 struct cli_copy_source {
@@ -17,7 +18,7 @@ struct cli_copy_source {
 
 /* What becomes of other keys that the cluster has. */
 enum cli_copy_mode {
-    CLI_COPY_ALONE,   /* there must be none */
+    CLI_COPY_ALONE,   /* there must be none at the start; later ones stay */
     CLI_COPY_MERGE,   /* they stay, unless the source has a key of that name */
     CLI_COPY_REPLACE, /* they are deleted */
 };
@@ -28,12 +29,15 @@ struct cli_copy {
     struct cli_caller *reader; /* of the cluster, while the batch writes */
     struct cli_batch *batch;
     struct cli_leases leases; /* a key whose lease is not among them has none afterwards */
+    struct cli_own_writes own;
+    bool is_checked; /* cli_copy_check() has passed */
     struct cli_progress progress;
     /* Results: keys of the source; those of them that the cluster had, and those without their
      * lease. */
     uint64_t source_count;
     uint64_t present_count;
     uint64_t leaseless_count;
+    uint64_t kept_count;     /* keys of other clients that the source lacks */
     int64_t raised_revision; /* 0: it was not raised */
 };
 
@@ -44,13 +48,14 @@ enum cli_exit cli_copy_init(struct cli_copy *copy, const struct cli_flags *flags
 void cli_copy_close(struct cli_copy *copy);
 
 /* Whether the source may be copied into the cluster. Changes nothing. As cli_caller_etcd().
- * CLI_EXIT_PRECONDITION: CLI_COPY_ALONE has found another key. */
+ * CLI_EXIT_PRECONDITION: CLI_COPY_ALONE has found another key. Once passed, it always passes. */
 enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source *source);
 /* Fails if the target has become another cluster (revision.c). As cli_caller_etcd(). */
 enum cli_exit cli_copy_check_cluster(struct cli_copy *copy);
 /* Raise the cluster's revision if it is below the source's (revision.c). As cli_caller_etcd(). */
 enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision);
-/* As cli_caller_etcd(). If `leases.has_lost` is set afterwards, keys may be missing. */
+/* As cli_caller_etcd(). If `leases.has_lost` is set afterwards, keys may be missing.
+ * CLI_EXIT_PRECONDITION: CLI_COPY_ALONE would overwrite another client's write. */
 enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source);
 
 /* Say what was carried out, and in `left_behind` what cannot be carried. */

@@ -150,7 +150,6 @@ static enum cli_exit copy_all(struct mirror *mirror) {
     enum cli_exit end = cli_copy_check_cluster(copy);
     if (end == CLI_EXIT_OK)
         end = cli_copy_check(copy, &source);
-    bool is_allowed = end == CLI_EXIT_OK;
     if (end == CLI_EXIT_OK)
         end = cli_leases_check(&copy->leases);
     if (end == CLI_EXIT_OK)
@@ -161,8 +160,6 @@ static enum cli_exit copy_all(struct mirror *mirror) {
         end = copy_keys(copy, &source);
     mirror->level = mirror->pager.request.range.revision;
     mirror->must_copy = end != CLI_EXIT_OK;
-    if (is_allowed && copy->mode == CLI_COPY_ALONE)
-        copy->mode = CLI_COPY_REPLACE; /* from now on, all keys there are ours */
     if (end == CLI_EXIT_OK)
         cli_copy_print(
             copy, mirror->invocation->flags->is_json, mirror->level,
@@ -340,7 +337,7 @@ static enum cli_exit pass_last_revision(struct mirror *mirror) {
     return end;
 }
 
-/* Another copy would repair a loss, but also undo the writes of clients that switched early. */
+/* Another copy would repair a loss, but may undo the writes of clients that switched early. */
 static enum cli_exit confirm_leases(struct cli_leases *leases) {
     enum cli_exit end = cli_leases_check(leases);
     if (end != CLI_EXIT_OK || !leases->has_lost)
