@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """A repeated copy of `import -source` corrects its own writes, but not those of the target's other clients."""
+import shutil
 import signal
 
 from support import expect, main, test
 from support.background import Background
 from support.cluster import reserve_port
 from support.relay import Relay
-from support.shell import OK, PRECONDITION, Shell
+from support.shell import ERROR, OK, PRECONDITION, Shell
 from support.story import wait_until
 
 # isort: split
@@ -78,7 +79,7 @@ def another_clients_key_is_kept(story):
     migration.target.ok("put", "early", "1")
     migration.await_marker()
     migration.switch_after_missing("delete a")
-    expect(f"1 {KEPT}" in migration.output(OK))
+    expect(f'1 {KEPT}, such as "early"' in migration.output(OK))
     expect(migration.target.ok("export") == b"b\t1\nearly\t1\nmarker\t2\n")
 
 
@@ -155,10 +156,23 @@ def an_attempt_that_arrives_after_its_retry_is_corrected(story):
 
 
 @test
+def a_batch_that_was_applied_but_failed_is_corrected(story):
+    migration = Migration(story)
+
+    def fail(send, context):
+        send()
+        migration.source.ok("txn", "then", "delete a", "put b 2")
+        context.abort(grpc.StatusCode.NOT_FOUND, "etcdserver: requested lease not found")
+
+    migration.relay.interfere = fail
+    migration.start().expect_equal()
+
+
+@test
 def a_plain_import_keeps_another_clients_key(story):
     migration = Migration(story)
     migration.lose_lease_in_first_copy(lambda: migration.target.ok("put", "early", "1"))
-    expect(f"1 {KEPT}" in migration.start().output(OK))
+    expect('"kept":1' in migration.start("-o", "json").output(OK))
     expect(migration.target.ok("export") == b"a\t1\nb\t1\nearly\t1\nleased\t1\n")
 
 
@@ -169,6 +183,38 @@ def a_merge_deletes_only_what_it_has_copied(story):
     migration.lose_lease_in_first_copy(lambda: migration.source.ok("delete", "a"))
     expect(KEPT not in migration.start("-merge").output(OK))
     expect(migration.target.ok("export") == b"b\t1\nleased\t1\nother\t1\n")
+
+
+def restart_the_target(story, is_rolled_back):
+    """Returns an import that was interrupted after the restart. A copied directory keeps its cluster ID."""
+    source = Shell(story.server().start().address)
+    server = story.server(GRPC_ADDR=f"127.0.0.1:{reserve_port(story)}").start()
+    importing = Background(story, server.address, "import", "-source", source.address, "-follow", "-timeout", "5m")
+    importing.wait_for("at revision")
+    server.terminate()
+    older = shutil.copytree(server.data_dir, f"{story.directory}/older")
+    server.start()
+    for key in "abc":
+        source.ok("put", key, "1")
+        wait_until(lambda key=key: Shell(server.address)("get", key)[0] == OK, 60, "the change")
+    server.terminate()
+    if is_rolled_back:
+        server.data_dir = older
+    server.start()
+    importing.send_signal(signal.SIGINT)
+    return importing
+
+
+@test
+def a_target_that_has_lost_the_imports_writes_ends_it(story):
+    importing = restart_the_target(story, is_rolled_back=True)
+    expect(importing.wait(120) == ERROR and "has gone back" in importing.output(), importing.output())
+
+
+@test
+def a_target_that_only_restarts_does_not_end_it(story):
+    importing = restart_the_target(story, is_rolled_back=False)
+    expect(importing.wait(120) == OK and "level with" in importing.output(), importing.output())
 
 
 if __name__ == "__main__":

@@ -98,7 +98,8 @@ enum cli_exit cli_batch_commit(struct cli_caller *caller, const char *command,
     }
 }
 
-enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, uint64_t id) {
+enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, const struct kv_response *response) {
+    uint64_t id = response->cluster_id;
     batch->has_changed_cluster = batch->cluster_id != 0 && id != batch->cluster_id;
     if (batch->has_changed_cluster) {
         cli_error("%s: the target has changed from cluster %016" PRIx64 " to %016" PRIx64
@@ -106,7 +107,15 @@ enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, uint64_t id) {
                   batch->command, batch->cluster_id, id);
         return CLI_EXIT_ERROR;
     }
+    if (response->revision < batch->revision) {
+        batch->has_changed_cluster = true;
+        cli_error("%s: the target has gone back from revision %" PRId64 " to %" PRId64
+                  ", as after a restore, so keys may be missing; import again",
+                  batch->command, batch->revision, response->revision);
+        return CLI_EXIT_ERROR;
+    }
     batch->cluster_id = id;
+    batch->revision = response->revision;
     return CLI_EXIT_OK;
 }
 
@@ -127,7 +136,7 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
     if (end == CLI_EXIT_OK) {
         batch->sent += batch->op_count;
         cli_progress_add(batch->progress, batch->op_count, batch->bytes);
-        end = cli_batch_check_cluster(batch, response.cluster_id);
+        end = cli_batch_check_cluster(batch, &response);
     }
     cli_batch_discard(batch);
     return end;

@@ -35,6 +35,7 @@ struct cli_batch {
     void *observer_context;
     uint64_t sent;            /* changes that were carried out */
     uint64_t cluster_id;      /* of the target; 0: not known yet */
+    int64_t revision;         /* of the target, as last checked */
     bool has_changed_cluster; /* cli_batch_check_cluster() has failed */
     size_t op_count;
     size_t bytes; /* of their keys and values */
@@ -59,8 +60,9 @@ enum cli_exit cli_batch_send(struct cli_batch *batch);
 void cli_batch_discard(struct cli_batch *batch);
 
 /* Fails with a line on stderr if a response of the target names another cluster than the first one
- * did. A failover cannot always prevent that, as behind a load balancer. Each send checks this. */
-enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, uint64_t id);
+ * did. A failover cannot always prevent that, as behind a load balancer. It also fails if the
+ * revision has gone back, because a restored etcd can keep its ID. Each send checks this. */
+enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, const struct kv_response *response);
 
 /* Send a transaction that may be repeated. If the store is full, it waits beyond the timeout for as
  * long as compactions free space. As cli_caller_etcd(). */

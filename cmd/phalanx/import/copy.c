@@ -91,15 +91,16 @@ static enum cli_exit overwrite(struct walk *walk) {
     const struct cli_copy *copy = walk->copy;
     if (copy->mode != CLI_COPY_ALONE || cli_own_writes_include(&copy->own, walk->found))
         return put(walk, walk->wanted);
-    cli_error("%s: another client has changed the key %s on the target, so the copy is incomplete; "
-              "to discard all such writes, import again with -replace",
+    cli_error("%s: another client has written the key %s on the target, so the copy is incomplete; "
+              "to discard all writes of other clients, import again with -replace",
               copy->command, cli_quote_key(walk->found->key).text);
     return CLI_EXIT_PRECONDITION;
 }
 
 static enum cli_exit delete_or_keep(struct walk *walk, const struct kv_item *item) {
     if (walk->copy->mode != CLI_COPY_REPLACE && !cli_own_writes_include(&walk->copy->own, item)) {
-        walk->copy->kept_count++;
+        if (walk->copy->kept_count++ == 0)
+            walk->copy->first_kept = cli_quote_key(item->key);
         return CLI_EXIT_OK;
     }
     const struct kv_op op = {.kind = KV_OP_DELETE, .delete.span.key = item->key};
@@ -232,6 +233,8 @@ static void print_json(const struct cli_copy *copy, int64_t revision, const char
     struct json json = cli_json_begin();
     json_u64(&json, "imported", copy->source_count - copy->present_count);
     json_u64(&json, "present", copy->present_count);
+    if (copy->kept_count > 0)
+        json_u64(&json, "kept", copy->kept_count);
     json_u64(&json, "leases", cli_leases_held(&copy->leases));
     json_i64(&json, "revision", revision);
     if (copy->raised_revision > 0)
@@ -252,8 +255,9 @@ void cli_copy_print(struct cli_copy *copy, bool is_json, int64_t revision,
                     const char *left_behind) {
     cli_progress_close(&copy->progress);
     if (copy->mode == CLI_COPY_ALONE && copy->kept_count > 0)
-        cli_error("%s: warning: %" PRIu64 " keys that other clients wrote to the target were kept",
-                  copy->command, copy->kept_count);
+        cli_error("%s: warning: %" PRIu64
+                  " keys that other clients wrote to the target were kept, such as %s",
+                  copy->command, copy->kept_count, copy->first_kept.text);
     if (is_json) {
         print_json(copy, revision, left_behind);
         return;

@@ -3,6 +3,7 @@
 #ifndef PHALANX_CLI_COPY_H
 #define PHALANX_CLI_COPY_H
 
+#include "base/failure.h"
 #include "phalanx/client/batch.h"
 #include "phalanx/import/leases.h"
 #include "phalanx/import/own_writes.h"
@@ -37,8 +38,9 @@ struct cli_copy {
     uint64_t source_count;
     uint64_t present_count;
     uint64_t leaseless_count;
-    uint64_t kept_count;     /* keys of other clients that the source lacks */
-    int64_t raised_revision; /* 0: it was not raised */
+    uint64_t kept_count;       /* keys of other clients that the source lacks */
+    struct failure first_kept; /* the first of them, quoted */
+    int64_t raised_revision;   /* 0: it was not raised */
 };
 
 /* Into the cluster of `caller`, which `flags` name, too; it and `command` are borrowed. As

@@ -10,9 +10,6 @@ void cli_own_writes_close(struct cli_own_writes *own) {
 }
 
 void cli_own_writes_add_revisions(struct cli_own_writes *own, int64_t first, int64_t last) {
-    /* A restored etcd can keep its cluster ID, and then uses revisions again. */
-    while (own->range_count > 0 && own->ranges[own->range_count - 1].first >= first)
-        own->range_count--;
     if (own->range_count > 0 && own->ranges[own->range_count - 1].last >= first - 1) {
         own->ranges[own->range_count - 1].last = last;
         return;

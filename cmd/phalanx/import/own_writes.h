@@ -20,7 +20,7 @@ struct cli_own_writes {
 
 void cli_own_writes_close(struct cli_own_writes *own);
 
-/* Claims these revisions of the target. They become the newest that are known. */
+/* Claims these revisions of the target. Calls come in ascending order. */
 void cli_own_writes_add_revisions(struct cli_own_writes *own, int64_t first, int64_t last);
 
 /* Claims what a batch has written. The context is a struct cli_own_writes. */

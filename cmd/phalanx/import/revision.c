@@ -27,7 +27,7 @@ static enum cli_exit read_header(struct cli_copy *copy, struct cli_caller *calle
                                  struct kv_response *ret_header) {
     const struct kv_request any = {.operation = KV_RANGE, .range.span.key = kv_smallest_key()};
     enum cli_exit end = cli_caller_etcd(caller, copy->command, &any, NULL, true, ret_header);
-    return end == CLI_EXIT_OK ? cli_batch_check_cluster(copy->batch, ret_header->cluster_id) : end;
+    return end == CLI_EXIT_OK ? cli_batch_check_cluster(copy->batch, ret_header) : end;
 }
 
 /* A request of the reader would free the page that a running copy compares. */
