@@ -185,7 +185,7 @@ def a_merge_deletes_only_what_it_has_copied(story):
     expect(migration.target.ok("export") == b"b\t1\nleased\t1\nother\t1\n")
 
 
-def restart_the_target(story, is_rolled_back):
+def restart_the_target(story, is_rolled_back, writes_again):
     """Returns an import that was interrupted after the restart. A copied directory keeps its cluster ID."""
     source = Shell(story.server().start().address)
     server = story.server(GRPC_ADDR=f"127.0.0.1:{reserve_port(story)}").start()
@@ -194,26 +194,35 @@ def restart_the_target(story, is_rolled_back):
     server.terminate()
     older = shutil.copytree(server.data_dir, f"{story.directory}/older")
     server.start()
-    for key in "abc":
-        source.ok("put", key, "1")
-        wait_until(lambda key=key: Shell(server.address)("get", key)[0] == OK, 60, "the change")
+    source.ok("put", "a", "1")
+    wait_until(lambda: Shell(server.address)("get", "a")[0] == OK, 60, "the change")
+    source.ok("lease", "grant", "10m")  # it is copied only once the put is acknowledged, and takes no revision
+    wait_until(lambda: Shell(server.address).json("lease", "list"), 60, "the lease")
     server.terminate()
     if is_rolled_back:
         server.data_dir = older
     server.start()
+    if writes_again:
+        source.ok("put", "b", "1")
     importing.send_signal(signal.SIGINT)
     return importing
 
 
 @test
 def a_target_that_has_lost_the_imports_writes_ends_it(story):
-    importing = restart_the_target(story, is_rolled_back=True)
+    importing = restart_the_target(story, is_rolled_back=True, writes_again=False)
+    expect(importing.wait(120) == ERROR and "has gone back" in importing.output(), importing.output())
+
+
+@test
+def a_target_that_uses_a_revision_again_ends_it(story):
+    importing = restart_the_target(story, is_rolled_back=True, writes_again=True)
     expect(importing.wait(120) == ERROR and "has gone back" in importing.output(), importing.output())
 
 
 @test
 def a_target_that_only_restarts_does_not_end_it(story):
-    importing = restart_the_target(story, is_rolled_back=False)
+    importing = restart_the_target(story, is_rolled_back=False, writes_again=True)
     expect(importing.wait(120) == OK and "level with" in importing.output(), importing.output())
 
 

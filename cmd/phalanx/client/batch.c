@@ -98,6 +98,13 @@ enum cli_exit cli_batch_commit(struct cli_caller *caller, const char *command,
     }
 }
 
+bool cli_batch_has_changes(const struct kv_result *result) {
+    for (size_t i = 0; i < result->result_count; i++)
+        if (cli_batch_has_changes(&result->results[i]))
+            return true;
+    return result->kind == KV_OP_PUT || (result->kind == KV_OP_DELETE && result->count > 0);
+}
+
 enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, const struct kv_response *response) {
     uint64_t id = response->cluster_id;
     batch->has_changed_cluster = batch->cluster_id != 0 && id != batch->cluster_id;
@@ -107,11 +114,12 @@ enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, const struct kv_r
                   batch->command, batch->cluster_id, id);
         return CLI_EXIT_ERROR;
     }
-    if (response->revision < batch->revision) {
+    int64_t before = response->revision - (cli_batch_has_changes(&response->result) ? 1 : 0);
+    if (before < batch->revision) {
         batch->has_changed_cluster = true;
         cli_error("%s: the target has gone back from revision %" PRId64 " to %" PRId64
                   ", as after a restore, so keys may be missing; import again",
-                  batch->command, batch->revision, response->revision);
+                  batch->command, batch->revision, before);
         return CLI_EXIT_ERROR;
     }
     batch->cluster_id = id;

@@ -59,6 +59,9 @@ enum cli_exit cli_batch_send(struct cli_batch *batch);
 /* Drops the operations that were added but not yet sent. */
 void cli_batch_discard(struct cli_batch *batch);
 
+/* Whether a request has made a new revision. Any other reports the current one, whoever made it. */
+bool cli_batch_has_changes(const struct kv_result *result);
+
 /* Fails with a line on stderr if a response of the target names another cluster than the first one
  * did. A failover cannot always prevent that, as behind a load balancer. It also fails if the
  * revision has gone back, because a restored etcd can keep its ID. Each send checks this. */

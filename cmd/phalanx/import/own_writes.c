@@ -49,18 +49,10 @@ static void add_hash(struct cli_own_writes *own, uint64_t hash) {
     own->hashes[own->hash_count++] = hash;
 }
 
-/* A transaction that changes nothing reports the current revision, whoever made it. */
-static bool has_changes(const struct kv_result *result) {
-    for (size_t i = 0; i < result->result_count; i++)
-        if (has_changes(&result->results[i]))
-            return true;
-    return result->kind == KV_OP_PUT || (result->kind == KV_OP_DELETE && result->count > 0);
-}
-
 void cli_own_writes_add_batch(void *context, const struct cli_batch *batch,
                               const struct kv_response *response) {
     struct cli_own_writes *own = context;
-    if (response != NULL && has_changes(&response->result))
+    if (response != NULL && cli_batch_has_changes(&response->result))
         cli_own_writes_add_revisions(own, response->revision, response->revision);
     if (response != NULL && !cli_caller_was_retried(batch->caller))
         return;
