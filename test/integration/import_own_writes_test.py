@@ -226,5 +226,22 @@ def a_target_that_only_restarts_does_not_end_it(story):
     expect(importing.wait(120) == OK and "level with" in importing.output(), importing.output())
 
 
+@test
+def a_lagging_revision_under_a_read_rule_does_not_end_it(story):
+    """The relay replays an early read of one key, as a member with a read lease for that key may."""
+    migration, responses = Migration(story), []
+
+    def record(send, _):
+        responses.append(send())
+        return responses[0]
+
+    migration.relay.method, migration.relay.interfere = "Range", record
+    importing = migration.follow().importing
+    migration.relay.interfere = lambda *_: responses.pop()
+    importing.send_signal(signal.SIGINT)
+    expect(importing.wait(120) == OK and "level with" in importing.output(), importing.output())
+    expect(not responses, "the import did not read the revision")
+
+
 if __name__ == "__main__":
     main()

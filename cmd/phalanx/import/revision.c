@@ -23,10 +23,19 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
         ret_outcome->code = RPC_OK;
 }
 
+/* Under a read rule, a read of one key may report an older revision than the import's last write.
+ * A read of all keys cannot, but the server counts them, so it only confirms a lower revision. */
 static enum cli_exit read_header(struct cli_copy *copy, struct cli_caller *caller,
                                  struct kv_response *ret_header) {
     const struct kv_request any = {.operation = KV_RANGE, .range.span.key = kv_smallest_key()};
+    const struct kv_request all = {
+        .operation = KV_RANGE,
+        .range = {.span = {.key = kv_smallest_key(), .end = kv_smallest_key()}, .limit = 1},
+    };
     enum cli_exit end = cli_caller_etcd(caller, copy->command, &any, NULL, true, ret_header);
+    if (end == CLI_EXIT_OK && ret_header->cluster_id == copy->batch->cluster_id &&
+        ret_header->revision < copy->batch->revision)
+        end = cli_caller_etcd(caller, copy->command, &all, NULL, true, ret_header);
     return end == CLI_EXIT_OK ? cli_batch_check_cluster(copy->batch, ret_header) : end;
 }
 
