@@ -730,7 +730,17 @@ def only_the_same_cause_at_the_same_time_is_folded(story):
         ("SlowDisk", "b", (10, 12)), ("Rotation", "b", (50, 52)),
         ("SlowDisk", "c", (11, 100)))]  # it continues, and must not hide what has ended
     said, _, _ = browser.evaluate(SHOW_INCIDENTS.replace("PAST", json.dumps(past)))
-    expect(said == [["Rotation of b", ""], ["Rotation of a", "also on b, c"], ["SlowDisk of b", ""]], said)
+    expect(said == [["Rotation of b", ""], ["Rotation of b", "also on a, c"], ["SlowDisk of b", ""]], said)
+    expect_quiet(browser)
+
+
+@test
+def a_folded_incident_names_the_member_that_it_affected_longest(story):
+    browser = look_at(story, story.cluster(1).start()["a"])
+    past = [{**was("DiskFull", minutes, f"the disk of {member} was full"), "about": member}
+            for member, minutes in (("a", (10, 11)), ("b", (11, 70)), ("c", (12, 13)))]
+    said, ways, _ = browser.evaluate(SHOW_INCIDENTS.replace("PAST", json.dumps(past)))
+    expect((said, ways) == ([["the disk of b was full", "also on a, c"]], [40 * 60000]), said, ways)
     expect_quiet(browser)
 
 

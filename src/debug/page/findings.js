@@ -62,20 +62,27 @@ const SLACK_MS = 60000;
 
 const mayCause = (cause) => (effect) => effect.from_ms > cause.from_ms - SLACK_MS && effect.from_ms < cause.until_ms + SLACK_MS;
 
+const endOf = (incidents) => Math.max(...incidents.map(({ cause }) => cause.until_ms));
+
+// The text is that of the worst and longest cause, so a brief one does not get the others' duration.
+function merged(incidents) {
+  const causes = incidents.map(({ cause }) => cause);
+  return {
+    cause: { ...causes.toSorted(byWeight)[0], from_ms: causes[0].from_ms, until_ms: endOf(incidents) },
+    effects: incidents.flatMap(({ effects }) => effects),
+    members: new Set(causes.map(({ about }) => about)),
+  };
+}
+
 // One cause on several members at about the same time, such as a key rotation, is one incident.
 function folded(incidents) {
-  const all = [];
-  incidents.toSorted((a, b) => a.cause.from_ms - b.cause.from_ms).forEach(({ cause, effects }) => {
-    const first = all.findLast((other) => other.cause.name === cause.name);
-    if (first && cause.from_ms < first.cause.until_ms + SLACK_MS) {
-      first.cause.until_ms = Math.max(first.cause.until_ms, cause.until_ms);
-      first.effects.push(...effects);
-      first.members.add(cause.about);
-    } else {
-      all.push({ cause: { ...cause }, effects, members: new Set([cause.about]) });
-    }
+  const groups = [];
+  incidents.toSorted((a, b) => a.cause.from_ms - b.cause.from_ms).forEach((incident) => {
+    const group = groups.findLast(([first]) => first.cause.name === incident.cause.name);
+    if (group && incident.cause.from_ms < endOf(group) + SLACK_MS) group.push(incident);
+    else groups.push([incident]);
   });
-  return all;
+  return groups.map(merged);
 }
 
 // Each cause that ended before `beforeMs`, with its members and what followed from it; the worst and
