@@ -158,6 +158,28 @@ def frozen_peers_are_not_said_to_refuse_the_key(story):
     expect_no_blame_for_frozen_peers(story, 5, CLUSTER_KEY=OLD)
 
 
+def expect_a_hint_only_while_frozen(story, **settings):
+    node = Nodes(story, 1, **settings).start()[0]
+
+    def health():
+        return keyed.ask(story, node, settings.get("CLUSTER_KEY", ""), "health").err
+    node.pause()
+    wait_until(lambda: "the server may be frozen or overloaded" in health(), 60, "the hint")
+    node.kill()
+    error = health()
+    expect("refused" in error and "frozen" not in error, error)
+
+
+@test
+def the_cli_explains_a_frozen_server(story):
+    expect_a_hint_only_while_frozen(story)
+
+
+@test
+def the_cli_explains_a_frozen_server_with_tls(story):
+    expect_a_hint_only_while_frozen(story, CLUSTER_KEY=OLD)
+
+
 @test
 def a_skipped_step_is_named_by_the_log_and_the_probe(story):
     nodes = Nodes(story, 2).start()
