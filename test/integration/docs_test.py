@@ -139,6 +139,12 @@ def secrets_get_a_cluster_key_on_a_machine_without_the_cli(story):
 
 
 @test
+def recipes_accept_a_folder_that_another_page_has_made(_story):
+    for page in PAGES:
+        expect(not re.search(r"(?m)^(\$ )?mkdir (?!-p )", page.read_text()), page, "has mkdir without -p")
+
+
+@test
 def make_targets_exist(story):
     helped = subprocess.run(["make", "-s", "-C", str(ROOT), "help-all"], capture_output=True, text=True,
                             check=True).stdout
