@@ -64,7 +64,7 @@ const mayCause = (cause) => (effect) => effect.from_ms > cause.from_ms - SLACK_M
 
 const endOf = (incidents) => Math.max(...incidents.map(({ cause }) => cause.until_ms));
 
-// The text is that of the worst and longest cause, so a brief one does not get the others' duration.
+// The time spans all causes, so the text is that of the longest one.
 function merged(incidents) {
   const causes = incidents.map(({ cause }) => cause);
   return {
