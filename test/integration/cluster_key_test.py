@@ -181,6 +181,13 @@ def the_cli_explains_a_frozen_server_with_tls(story):
 
 
 @test
+def the_cli_names_the_http_port_when_tls_gets_no_response(story):
+    address = f"127.0.0.1:{Nodes(story, 1, CLUSTER_KEY=OLD).start()[0].debug_port}"
+    wait_until(lambda: "HTTP port" in story.cli("health", "-addr", address, PHALANX_CLUSTER_KEY=OLD).err,
+               60, "the hint")
+
+
+@test
 def a_skipped_step_is_named_by_the_log_and_the_probe(story):
     nodes = Nodes(story, 2).start()
     for before, after, reason, other_reason in (

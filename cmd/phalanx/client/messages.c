@@ -48,7 +48,6 @@ const char *cli_advice_on(const struct cli_advice *advice, enum cli_exit end) {
 /* Matches the error texts of the libraries and of etcd, which cannot name the CLI's flags. */
 const char *cli_failure_hint(const struct rpc_outcome *outcome) {
     static const char login_hint[] = " (log in with -user or `phalanx login`)";
-    static const char frozen_hint[] = " (the server may be frozen or overloaded)";
     static const struct {
         enum rpc_code code;
         const char *words;
@@ -64,8 +63,10 @@ const char *cli_failure_hint(const struct rpc_outcome *outcome) {
          "key)"},
         {RPC_UNAVAILABLE, "http1.x server",
          " (this is the server's HTTP port: connect to GRPC_ADDR)"},
-        {RPC_UNAVAILABLE, "Handshake read failed", frozen_hint},
-        {RPC_UNAVAILABLE, "timed out before receiving SETTINGS", frozen_hint},
+        {RPC_UNAVAILABLE, "Handshake read failed",
+         " (the server may be frozen or overloaded, or this is its HTTP port and not GRPC_ADDR)"},
+        {RPC_UNAVAILABLE, "timed out before receiving SETTINGS",
+         " (the server may be frozen or overloaded)"},
         {RPC_INVALID_ARGUMENT, "etcdserver: user name is empty", login_hint},
         {RPC_UNAUTHENTICATED, "log in first", login_hint},
         {RPC_RESOURCE_EXHAUSTED, "database space exceeded",
