@@ -42,6 +42,11 @@ def wait_for_journal(host, pattern):
     return wait_until(lambda: re.search(pattern, host.log()), 60, f"{pattern!r} on {host.name}")[0]
 
 
+def wait_for_cluster_id(host, words):
+    """The ID that follows these words in a problem that doctor reports."""
+    return wait_until(lambda: re.search(rf"{words} (\w+)", str(problems(host))), 90, f"{words!r} on {host.name}")[1]
+
+
 def rejoin(host, advice):
     expect("once with --rejoin" in advice, advice)
     host.run(printed("Rejoin a node"))
@@ -163,7 +168,8 @@ def members_start_without_their_volumes(story):
 @test
 def a_lost_cluster_is_installed_under_another_label(story):
     hosts = installed_hosts(story)
-    write_settings(hosts, start_bucket(story, hosts[0]))
+    bucket = start_bucket(story, hosts[0])
+    write_settings(hosts, bucket)
     on_all(hosts, f"printf 'BACKUP_RESTORE=auto\nCLUSTER=phalanx.shop\n' >>{SETTINGS}")
     start(hosts)
     put(hosts[0], "saved")
@@ -171,10 +177,16 @@ def a_lost_cluster_is_installed_under_another_label(story):
     on_all(hosts, printed("Start over") + f"sed -i s/phalanx.shop/phalanx.store/ {SETTINGS}")
     start(hosts)
     command = command_in(wait_for_advice(hosts[0], "under another label"), "phalanx backup restore")
-    old = re.search(r"stopped cluster (\w+)", str(problems(hosts[0])))[1]
+    old = wait_for_cluster_id(hosts[0], "stopped cluster")
     on_all(hosts, STOP)
     on_all(hosts, command.replace("URL", "s3://bucket/phalanx").replace("ID", old).replace("DIR", "/var/lib/phalanx"))
     start(hosts)
+    expect("Move the folder" in wait_for_advice(hosts[0], "would not choose this cluster"))
+    empty = wait_for_cluster_id(hosts[0], "also holds cluster")
+    expect(empty != old)
+    for name in list(bucket.objects):
+        if f"/{empty}/" in name:
+            del bucket.objects[name]
     expect_whole(hosts, "saved")
 
 
