@@ -150,7 +150,13 @@ def _stalled_watcher(address, way):
         channel = grpc.insecure_channel(address, [("grpc.http2.bdp_probe", 0),
                                                   ("grpc.use_local_subchannel_pool", 1)])
         stream = channel.stream_stream("/etcdserverpb.Watch/Watch")(iter([request.SerializeToString()]))
-        next(stream)
+        try:
+            next(stream)
+        except grpc.RpcError as error:
+            if not CallFailed("noise", error).is_spurious:
+                raise
+            channel.close()
+            return _stalled_watcher(address, way)
         return channel, stream
     if way == "websocket":
         connection = _connect_websocket(address, "/v3/watch")
