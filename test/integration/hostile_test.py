@@ -5,10 +5,12 @@ import contextlib
 import http.client
 import selectors
 import socket
+import threading
 import time
 
-from support import expect, main, test
+from support import NotApplicable, expect, main, test
 from support.client import Client, insist
+from support.cpu_limit import new_cgroup
 from support.http2 import (ACK, CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, HELLO, PING, PREFACE,
                            PRIORITY, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame, message, request_headers, text)
 from support.proto import kv
@@ -355,6 +357,31 @@ def calls_without_a_message_excuse_no_rapid_resets(story):
             peak = max(peak, victim.rss_mb())
     story.say(f"at most {peak:.0f} MB")
     expect(peak < 320 or IS_INSTRUMENTED, "the connection was closed late")
+
+
+@test
+def closes_rapid_resets_on_a_node_with_a_cpu_limit(story):
+    """With a sixteenth of a core, memory grows by less than 1 MiB between the guard's samples."""
+    if IS_INSTRUMENTED:
+        raise NotApplicable("the guard does not measure memory under a sanitizer")
+    cgroup = new_cgroup(story, "victim", 5000)
+    victim = Victim(story, MEMORY_MB=512)
+    story.at_end(victim.server.kill)
+    resetter = Resetter(victim, b"/phalanx.v1.KVService/Put")
+    story.at_end(resetter.connection.close)
+    (cgroup / "cgroup.procs").write_text(str(victim.server.process.pid))
+
+    def flood():
+        with contextlib.suppress(OSError):
+            resetter.send(100_000, patient(120))
+
+    def is_closed():
+        expect(victim.rss_mb() < 320, "the connection is still open at", victim.rss_mb(), "MB")
+        return "closed a connection that used too much memory" in victim.server.log()
+
+    threading.Thread(target=flood, daemon=True).start()
+    wait_until(is_closed, 120, "the guard to close the connection")
+    story.say(f"closed at {victim.rss_mb():.0f} MB")
 
 
 # ---- Many, idle, slow ---------------------------------------------------------------------------

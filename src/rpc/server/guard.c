@@ -10,6 +10,7 @@
  * malloc no longer need. */
 #include "os/clock.h"
 #include "os/cpu_timer.h"
+#include "os/process.h"
 #include "rpc/server/call.h"
 #include "rpc/server/endpoint.h"
 #include "rpc/transport/connections.h"
@@ -53,6 +54,9 @@
 
 /* Each tick without growth moves the baseline 1/CALM_PART towards current use: about 1 s in all. */
 #define CALM_PART 16
+
+/* The longest period over which slow growth adds up. */
+#define PERIOD_TICKS_MAX 20
 
 /* Growth for each byte received that only tiny calls cause; a reset stream has about 90. */
 #define SUSPICIOUS_FACTOR 16
@@ -213,41 +217,61 @@ static void relieve(struct rpc__guard *guard, size_t unexplained_bytes) {
         rpc__connection_shed(debtor.index);
 }
 
-size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_bytes) {
-    size_t grown_bytes = bytes > guard->last_bytes ? bytes - guard->last_bytes : 0;
-    guard->last_bytes = bytes;
-    if (bytes < guard->calm_bytes || guard->calm_bytes == 0) {
-        guard->calm_bytes = bytes;
-        guard->calm_message_bytes = message_bytes;
+static void move_baseline(struct rpc__baseline *baseline, struct rpc__sample to) {
+    baseline->bytes += (to.bytes - baseline->bytes) / CALM_PART;
+    baseline->message_bytes += (to.message_bytes - baseline->message_bytes) / CALM_PART;
+}
+
+size_t rpc__guard_note(struct rpc__baseline *baseline, struct rpc__sample now, unsigned ticks_max) {
+    const struct rpc__sample began = baseline->period_began;
+    size_t grown_bytes = now.bytes - least(now.bytes, began.bytes);
+    bool has_grown = grown_bytes > MIB;
+    bool has_shrunk = now.bytes < baseline->last_bytes;
+    baseline->last_bytes = now.bytes;
+    unsigned ticks = ++baseline->period_ticks;
+    if (!has_grown && !has_shrunk && now.cpu_ms < began.cpu_ms + TICK_MS && ticks < ticks_max)
+        return 0;
+
+    baseline->period_began = now;
+    baseline->period_ticks = 0;
+    /* Messages of the last tick must not age as if they had come with the first. */
+    for (unsigned i = 1; i < ticks && !has_grown; i++)
+        move_baseline(baseline, began);
+    if (now.bytes < baseline->bytes || baseline->bytes == 0) {
+        baseline->bytes = now.bytes;
+        baseline->message_bytes = now.message_bytes;
     }
-    if (grown_bytes > MIB)
+    if (has_grown)
         return grown_bytes;
-    guard->calm_bytes += (bytes - guard->calm_bytes) / CALM_PART;
-    guard->calm_message_bytes += (message_bytes - guard->calm_message_bytes) / CALM_PART;
+    move_baseline(baseline, now);
     return 0;
 }
 
-size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_bytes) {
-    uint64_t grown_bytes = guard->last_bytes - guard->calm_bytes;
-    uint64_t kept_bytes = MESSAGE_COPIES * (message_bytes - guard->calm_message_bytes);
+size_t rpc__guard_unexplained(const struct rpc__baseline *baseline, uint64_t message_bytes) {
+    uint64_t grown_bytes = baseline->last_bytes - baseline->bytes;
+    uint64_t kept_bytes = MESSAGE_COPIES * (message_bytes - baseline->message_bytes);
     return grown_bytes > kept_bytes ? (size_t)(grown_bytes - kept_bytes) : 0;
 }
 
+/* On a process that gets little CPU time, even a flood grows slowly, so surges count slow growth.
+ * relieve() must not, because it would blame slow uploads. */
 static void tick(struct rpc__guard *guard) {
     size_t bytes = rpc__guard_measure(guard);
     admission_note_resident(CONTAINER_OF(guard, struct rpc_server, guard)->admission, bytes);
     uint64_t messages = message_bytes(guard);
-    size_t grown_bytes = rpc__guard_note(guard, bytes, messages);
-    size_t unexplained_bytes = rpc__guard_unexplained(guard, messages);
+    const struct rpc__sample sample = {bytes, messages, process_cpu_ms()};
+    bool has_grown_fast = rpc__guard_note(&guard->fast, sample, 1) > 0;
+    bool has_grown = rpc__guard_note(&guard->slow, sample, PERIOD_TICKS_MAX) > 0;
+    size_t unexplained_bytes = rpc__guard_unexplained(&guard->slow, messages);
     size_t excess_bytes = unexplained_bytes - least(unexplained_bytes, allowance(guard));
     if (excess_bytes <= SURGE_BYTES)
         guard->surge_began_bytes = 0;
-    if (grown_bytes > 0 && is_too_much(guard, bytes))
-        relieve(guard, unexplained_bytes);
-    else if (grown_bytes > 0 && excess_bytes > SURGE_BYTES)
+    if (has_grown_fast && is_too_much(guard, bytes))
+        relieve(guard, rpc__guard_unexplained(&guard->fast, messages));
+    else if (has_grown && excess_bytes > SURGE_BYTES)
         rpc__guard_check_surge(guard, excess_bytes, messages);
-    guard->ticks = grown_bytes == 0 ? guard->ticks + 1 : 0;
-    if (grown_bytes == 0)
+    guard->ticks = has_grown_fast ? 0 : guard->ticks + 1;
+    if (!has_grown_fast)
         trim(guard, bytes);
 }
 
