@@ -227,7 +227,13 @@ static void a_connection_that_failed_comes_about_while_somebody_waits(void **sta
     for (int i = 0; i < 6000 && rpc_client_await(f->client, 10, &outcome) != RPC_CONNECTED; i++)
         usleep(10000);
     assert_true(rpc_client_is_still_connected(f->client));
-    assert_int_equal(ask(f, KV_GET, 60000, &response).code, RPC_OK);
+    /* gRPC reports the connection a moment before it stops failing calls with the old error. */
+    for (int i = 0; i < 6000 && (outcome = ask(f, KV_GET, 60000, &response)).code != RPC_OK; i++) {
+        assert_true(outcome.is_not_applied);
+        assert_non_null(strstr(outcome.detail, "Connection refused"));
+        usleep(10000);
+    }
+    assert_int_equal(outcome.code, RPC_OK);
 }
 
 static void a_status_arrives(void **state) {
