@@ -39,8 +39,9 @@ def admission(node, metric, name):
 class SlowLink:
     """Each client's connection carries `bytes_per_s` in both directions, until `is_fast` is set."""
 
-    def __init__(self, story, node, bytes_per_s):
-        self.story, self.node, self.piece_bytes = story, node, bytes_per_s // 20
+    def __init__(self, story, node, bytes_per_s, pieces_per_s=20):
+        self.story, self.node = story, node
+        self.bytes_per_s, self.piece_bytes = bytes_per_s, bytes_per_s // pieces_per_s
         self.is_fast = threading.Event()
         story.at_end(self.is_fast.set)
 
@@ -48,7 +49,9 @@ class SlowLink:
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 20 if self.is_fast.is_set() else self.piece_bytes):
                 target.sendall(data)
-                self.is_fast.wait(len(data) / self.piece_bytes / 20)
+                self.is_fast.wait(len(data) / self.bytes_per_s)
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_WR)  # or a closed connection would look like a slow one
 
     def _serve(self, listener):
         host, port = self.node.address.split(":")
@@ -192,7 +195,8 @@ def slow_readers_of_pages_do_not_wait_for_each_other_on_a_large_node(story):
     server = story.server(MEMORY_MB=8192).start()
     for number in range(7):
         server.put(bulk.key(number), VALUE)
-    slow = SlowLink(story, server, 20_000)
+    # With more pieces, a busy machine reads so slowly that the server's TCP timeout ends the connections.
+    slow = SlowLink(story, server, 20_000, pieces_per_s=1)
     reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(45)]
     wait_until(lambda: admission(server, "used_bytes", "pages") >= 45 * 7 * len(VALUE), 20, "all responses")
     slow.is_fast.set()
