@@ -254,9 +254,9 @@ def with_slow_readers(story, reader_count, megabytes, name):
     return server, slow, reads
 
 
-def begin_writes(server, count, response_mb):
-    """Each of these small writes reserves memory for the response of a branch that it does not take."""
-    client, write = server.client(), {"request_put": {"key": b"written", "value": bytes(50_000)}}
+def begin_writes(server, count, response_mb, value_bytes=50_000):
+    """Each of these writes reserves memory for the response of a branch that it does not take."""
+    client, write = server.client(), {"request_put": {"key": b"written", "value": bytes(value_bytes)}}
     return [begin(client, "Txn", success=[write], failure=[{"request_range": {**bulk.PREFIX, "limit": response_mb}}])
             for _ in range(count)]
 
@@ -298,6 +298,14 @@ def reads_that_wait_for_slow_readers_let_other_requests_pass(story):
     expect_others_to_pass(server, slow, reads, txns, "pages")
 
 
+def expect_some_refused_and_the_rest_applied(server, writes):
+    failures = [CallFailed("Txn", call) for call in writes if call.exception()]
+    expect(failures, "a write was served before any was refused")
+    expect(all(each.code == grpc.StatusCode.RESOURCE_EXHAUSTED and each.is_not_applied for each in failures),
+           set(map(str, failures)))
+    expect(bulk.call(server.client(), "Range", key=b"written").kvs[0].version == len(writes) - len(failures))
+
+
 @test
 def writes_that_cannot_wait_in_memory_for_slow_readers_are_not_applied(story):
     """Up to 300 of these writes can wait while the server's memory is low, and about 400 otherwise."""
@@ -313,10 +321,7 @@ def writes_that_cannot_wait_in_memory_for_slow_readers_are_not_applied(story):
     bulk.call(server.client(), "Put", key=b"small")
     slow.is_fast.set()
     expect_served(reads)
-    failures = [CallFailed("Txn", call) for call in writes if call.exception()]
-    expect(failures, "a write was served before any was refused")
-    expect(all(each.code == grpc.StatusCode.RESOURCE_EXHAUSTED and each.is_not_applied for each in failures))
-    expect(bulk.call(server.client(), "Range", key=b"written").kvs[0].version == len(writes) - len(failures))
+    expect_some_refused_and_the_rest_applied(server, writes)
 
 
 @test
@@ -354,25 +359,16 @@ def an_unread_pipeline_does_not_delay_the_reads_of_its_connection(story):
 
 @test
 def requests_that_cannot_wait_in_memory_are_refused_one_by_one(story):
+    """Up to 100 of these writes fill waiting_requests and the bulk lane. The others queue at the gate, however slowly
+    the client sends them. If the first writes waited for a commit instead, they would time out within seconds."""
     if IS_INSTRUMENTED:
         raise NotApplicable("the server does not measure its memory under a sanitizer")
-    place = pausable_pair(story, 128)
-    client = place.leader.client()
-    puts = (begin(client, "Put", key=bulk.key(number), value=bytes(200_000)) for number in range(1500))
-    calls, ended = [], []
-    with without_commits(place):
-        for call in puts:
-            calls.append(call)
-            call.add_done_callback(ended.append)
-            if ended:  # on a busy machine, the first puts would time out before the last has started
-                break
-        wait_until(lambda: ended, 20, "a refusal")
-    calls += puts
-    failures = [CallFailed("Put", call) for call in calls if call.exception()]
-    expect(failures, "nothing was refused")
-    expect(all(each.code == grpc.StatusCode.RESOURCE_EXHAUSTED and each.is_not_applied for each in failures),
-           set(map(str, failures)))
-    expect(bulk.call(client, "Range", **bulk.PREFIX, count_only=True).count == len(calls) - len(failures) > 0)
+    server, slow, reads = with_slow_readers(story, 1, 44, "lists")
+    writes = begin_writes(server, 1000, 6, value_bytes=200_000)
+    wait_until(lambda: any(call.done() for call in writes), 20, "a refusal")
+    slow.is_fast.set()
+    expect_served(reads)
+    expect_some_refused_and_the_rest_applied(server, writes)
 
 
 if __name__ == "__main__":
