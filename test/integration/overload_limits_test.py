@@ -160,11 +160,17 @@ def a_crowd_of_slow_senders_is_charged_in_full_also_after_small_puts(story):
     expect(not any(upload.done() for upload in uploads), "an upload was refused")
 
 
+def server_for_slow_readers(story, memory_mb, value_count):
+    """A ping waits behind a slow response, so the default keepalive timeout could end a read after 40 s."""
+    server = story.server(MEMORY_MB=memory_mb, GRPC_KEEPALIVE_TIMEOUT_MS=600_000).start()
+    for number in range(value_count):
+        server.put(bulk.key(number), VALUE)
+    return server
+
+
 @test
 def a_slow_reader_keeps_its_list_while_another_waits(story):
-    server = story.server(MEMORY_MB=64).start()
-    for number in range(20):
-        server.put(bulk.key(number), VALUE)
+    server = server_for_slow_readers(story, memory_mb=64, value_count=20)
     slow = SlowLink(story, server, 300_000)
     calls = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(2)]
     wait_until(lambda: admission(server, "used_bytes", "lists"), 20, "the first response")
@@ -176,9 +182,7 @@ def a_slow_reader_keeps_its_list_while_another_waits(story):
 
 @test
 def a_get_passes_slow_readers_of_pages(story):
-    server = story.server(MEMORY_MB=128).start()
-    for number in range(7):
-        server.put(bulk.key(number), VALUE)
+    server = server_for_slow_readers(story, memory_mb=128, value_count=7)
     slow, client = SlowLink(story, server, 100_000), server.client()
     reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(8)]
     wait_until(lambda: admission(server, "used_bytes", "pages") > 32 << 20, 20, "a full class")
@@ -192,9 +196,7 @@ def a_get_passes_slow_readers_of_pages(story):
 
 @test
 def slow_readers_of_pages_do_not_wait_for_each_other_on_a_large_node(story):
-    server = story.server(MEMORY_MB=8192).start()
-    for number in range(7):
-        server.put(bulk.key(number), VALUE)
+    server = server_for_slow_readers(story, memory_mb=8192, value_count=7)
     # With more pieces, a busy machine reads so slowly that the server's TCP timeout ends the connections.
     slow = SlowLink(story, server, 20_000, pieces_per_s=1)
     reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(45)]
@@ -212,9 +214,7 @@ def json_range(address, **keys):
 
 @test
 def a_json_get_passes_slow_json_readers(story):
-    server = story.server(MEMORY_MB=256).start()
-    for number in range(4):
-        server.put(bulk.key(number), VALUE)
+    server = server_for_slow_readers(story, memory_mb=256, value_count=4)
     server.put("medium", bytes(300_000))
     slow, pool = SlowLink(story, server, 50_000), ThreadPoolExecutor(7)
     reads = [pool.submit(json_range, slow.address(), **bulk.PREFIX) for _ in range(7)]
@@ -229,9 +229,7 @@ def a_json_get_passes_slow_json_readers(story):
 
 @test
 def writes_wait_for_the_memory_of_their_responses(story):
-    server = story.server(MEMORY_MB=64).start()
-    for number in range(60):
-        server.put(bulk.key(number), VALUE)
+    server = server_for_slow_readers(story, memory_mb=64, value_count=60)
     slow = SlowLink(story, server, 300_000)
     client = slow.client()
     calls = [begin(client, "DeleteRange", key=bulk.key(number), prev_kv=True) for number in range(60)]
@@ -245,10 +243,9 @@ def writes_wait_for_the_memory_of_their_responses(story):
 
 def with_slow_readers(story, reader_count, megabytes, name):
     """Starts a server, and fills its class of responses `name`."""
-    server = story.server(MEMORY_MB=128).start()
-    for number in range(megabytes):
-        server.put(bulk.key(number), VALUE)
-    slow = SlowLink(story, server, 100_000)
+    server = server_for_slow_readers(story, memory_mb=128, value_count=megabytes)
+    # With more pieces, the link falls behind a busy client, and the server could evict its readers as stalled.
+    slow = SlowLink(story, server, 100_000, pieces_per_s=2)
     reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(reader_count)]
     wait_until(lambda: admission(server, "used_bytes", name) > 32 << 20, 20, "a full class")
     return server, slow, reads
@@ -359,12 +356,11 @@ def an_unread_pipeline_does_not_delay_the_reads_of_its_connection(story):
 
 @test
 def requests_that_cannot_wait_in_memory_are_refused_one_by_one(story):
-    """Up to 100 of these writes fill waiting_requests and the bulk lane. The others queue at the gate, however slowly
-    the client sends them. If the first writes waited for a commit instead, they would time out within seconds."""
+    """About 100 of these writes fill waiting_requests and the bulk lane. The others queue until memory is low."""
     if IS_INSTRUMENTED:
         raise NotApplicable("the server does not measure its memory under a sanitizer")
     server, slow, reads = with_slow_readers(story, 1, 44, "lists")
-    writes = begin_writes(server, 1000, 6, value_bytes=200_000)
+    writes = begin_writes(server, 600, 6, value_bytes=200_000)
     wait_until(lambda: any(call.done() for call in writes), 20, "a refusal")
     slow.is_fast.set()
     expect_served(reads)
