@@ -122,7 +122,7 @@ def waiting_helps_neither_a_blank_node_nor_a_single_voter(story):
 def the_probe_needs_no_key(story):
     key = story.cli("keygen").out.strip()
     node, *_ = nodes = Nodes(story, 3, CLUSTER_KEY=key).start()
-    expect(ask(story, node, key, "ok-to-stop", "-wait", "2m").status == 0)
+    expect(ask(story, node, key, "ok-to-stop", "-wait", "2m", "-timeout", "60s").status == 0)
     wait_until(lambda: all(one.http("/ok-to-stop")[0] == 200 for one in nodes), 60, "the probe")
 
 

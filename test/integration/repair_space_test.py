@@ -143,7 +143,8 @@ def a_member_without_space_for_its_snapshot_returns_as_doctor_advises(story):
     said = volumes.wait_for_doctor("state*")
     expect("catching up" not in said, said)
     # Until the other members have run for an election timeout, the command waits and says so on stderr.
-    done = story.cli("ok-to-stop", follower.name, "-wait", "60s", "-addr", volumes.cluster.leader().address)
+    leader = volumes.cluster.leader()
+    done = story.cli("ok-to-stop", follower.name, "-wait", "60s", "-timeout", "60s", "-addr", leader.address)
     expect(done.status == 0 and f"{follower.name} can stop" in done.out, done)
     expect(follower.terminate() == 0)
     delete_state(follower)
