@@ -6,19 +6,11 @@ import subprocess
 
 from support import expect, main, test
 from support.cluster import STEADY
-from support.keyed import Nodes, ask, launch
+from support.keyed import Nodes, launch
+from support.may_stop import expect_yes, ok_to_stop
 from support.story import CLI, wait_until
 
 NOT_NOW = 75
-
-
-def ok_to_stop(story, node, *words):
-    return story.cli("ok-to-stop", *words, "-addr", node.address, "-timeout", "60s")
-
-
-def expect_yes(story, node, *words):
-    done = ok_to_stop(story, node, *words, "-wait", "2m")
-    expect(done.status == 0 and "can stop" in done.out, done)
 
 
 def expect_no(story, node, cause, *words):
@@ -122,7 +114,7 @@ def waiting_helps_neither_a_blank_node_nor_a_single_voter(story):
 def the_probe_needs_no_key(story):
     key = story.cli("keygen").out.strip()
     node, *_ = nodes = Nodes(story, 3, CLUSTER_KEY=key).start()
-    expect(ask(story, node, key, "ok-to-stop", "-wait", "2m", "-timeout", "60s").status == 0)
+    expect_yes(story, node, PHALANX_CLUSTER_KEY=key)
     wait_until(lambda: all(one.http("/ok-to-stop")[0] == 200 for one in nodes), 60, "the probe")
 
 

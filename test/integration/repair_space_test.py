@@ -6,6 +6,7 @@ import time
 
 from support import bulk, expect, main, test
 from support.cluster import reserve_port
+from support.may_stop import expect_yes
 from support.overwrites import copies
 from support.shell import Shell
 from support.story import wait_until
@@ -142,10 +143,8 @@ def a_member_without_space_for_its_snapshot_returns_as_doctor_advises(story):
     follower.launch()
     said = volumes.wait_for_doctor("state*")
     expect("catching up" not in said, said)
-    # Until the other members have run for an election timeout, the command waits and says so on stderr.
-    leader = volumes.cluster.leader()
-    done = story.cli("ok-to-stop", follower.name, "-wait", "60s", "-timeout", "60s", "-addr", leader.address)
-    expect(done.status == 0 and f"{follower.name} can stop" in done.out, done)
+    answer = expect_yes(story, volumes.cluster.leader(), follower.name)
+    expect(f"{follower.name} can stop" in answer, answer)
     expect(follower.terminate() == 0)
     delete_state(follower)
     follower.launch()
