@@ -11,9 +11,11 @@ set(waiting backup_upkeep cli_events cli_fleet cli_return cluster_disk copies cp
   readiness rebuild restore_cluster space_alerts stream_permissions tokens)
 
 # The long tests, longest first, so that none of them runs alone at the end.
-set(long crash mesh harmless_faults planted sim discovery backup backup_upkeep membership dashboard
-  examples restore_cluster lost_cluster stress cli_cluster cli lineage credentials_table stream_permissions
-  large_read ok_to_stop rebuild undo damage rude_client clients hostile soak docs)
+set(long planted crash mesh examples sim cli_return repair_space dashboard divergence cli_events undo
+  backup first_mistakes cli cli_job large_read backup_upkeep tokens overload_limits discovery
+  restore_cluster monitor docs lineage cli_outage harmless_faults credentials_table damage partition
+  membership cli_cluster cli_mirror_safety stream_permissions ok_to_stop stress lost_cluster hostile
+  clients rude_client rebuild laptop package soak)
 list(REVERSE long)
 
 # TEST_PROGRAMS names a folder with the programs of another build, for the tests with real processes.
