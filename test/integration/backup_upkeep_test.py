@@ -54,7 +54,7 @@ def a_base_needs_no_space_for_a_copy(story):
 def a_base_whose_upload_hangs_releases_its_snapshot_when_space_is_short(story):
     disk, bucket, goes_on = story.disk(400), Bucket(story, 1000), threading.Event()
     archive = Archive(story, **bucket.settings)
-    server = story.server(disk.path / "data", STATE_FLUSH_MS=50, **archive.settings).start()
+    server = story.server(disk.path / "data", STATE_FLUSH_MS=50, LOG_RESERVE_MB=1, **archive.settings).start()
     story.at_end(goes_on.set)
     fill(story, server, 6)
     take_base(server)
@@ -69,7 +69,7 @@ def a_base_whose_upload_hangs_releases_its_snapshot_when_space_is_short(story):
     def is_reading():
         return b"backup-state" in subprocess.run(f"cat /proc/{server.process.pid}/task/*/comm", shell=True,
                                                  capture_output=True, check=False).stdout
-    foreign = disk.fill(leave_bytes=8 * MIB)
+    foreign = disk.fill(leave_bytes=24 * MIB)  # not full, or puts would fail until the node measures again
     bucket.delay_s = hang
     threading.Thread(target=Shell(server.address), args=("backup", "now"), daemon=True).start()
     wait_until(lambda: hanging and is_reading(), 60, "the upload of a part")
