@@ -75,6 +75,8 @@ def a_base_whose_upload_hangs_releases_its_snapshot_when_space_is_short(story):
     wait_until(lambda: hanging and is_reading(), 60, "the upload of a part")
     foreign.unlink()  # the snapshot keeps the bound that it began with
     wait_until(lambda: fill(story, server, 1) or not is_reading(), 120, "that the snapshot is closed")
+    written_mib = server.status().revision // 4  # fill() makes four puts for each MiB
+    expect(written_mib < 60, "the snapshot outlasted its bound of 12 MiB, after writes of", written_mib, "MiB")
     server.put("key", "accepted")
     goes_on.set()
     server.wait_for_log("free space in DATA_DIR")
