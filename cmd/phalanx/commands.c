@@ -269,8 +269,9 @@ const struct cli_command cli_commands[] = {
     {"dashboard", "[HOST:PORT]", NULL, "show the dashboard in a browser, with these credentials",
      "Serves the dashboard of the server on a loopback port (default 127.0.0.1:0) until Ctrl-C,\n"
      "and prints its URL, which contains a secret token. Pages travel over the client port, so it\n"
-     "works with TLS, with authentication and with DEBUG_ADDR=off.",
-     0, 1, FLAGS(ASKING), cli_run_dashboard},
+     "works with TLS, with authentication and with DEBUG_ADDR=off.\n"
+     "It is read-only without -edit. Edits need your write permission, and the history names you.",
+     0, 1, FLAGS(ASKING, FLAG(EDIT)), cli_run_dashboard},
     {"members", "", NULL, "list the cluster's members",
      "Shows the leader's view: each member's match index, its replication lag in entries, and the\n"
      "time since its last contact. Without a leader, any server reports what it knows.",

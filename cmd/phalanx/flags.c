@@ -418,6 +418,8 @@ static const struct {
     [CLI_FLAG_BUNDLE] = {{"bundle", "FILE", NULL,
                           "also write logs, metrics and status to a .tar.gz or .tar file"},
                          TEXT(bundle, "a file")},
+    [CLI_FLAG_EDIT] = {{"edit", NULL, NULL, "let the Data tab create, edit and delete keys"},
+                       SWITCH(is_editing)},
     [CLI_FLAG_HELP] = {{"help", NULL, NULL, "print this help"}, SWITCH(wants_help)},
     [CLI_FLAG_VERSION] = {{"version", NULL, NULL, "print the program's version"},
                           SWITCH(wants_version)},

@@ -75,6 +75,7 @@ enum cli_flag {
     CLI_FLAG_STRICT,
     CLI_FLAG_IGNORE_NOTICES,
     CLI_FLAG_BUNDLE,
+    CLI_FLAG_EDIT,
     CLI_FLAG_HELP,
     CLI_FLAG_VERSION,
     CLI_FLAG_COUNT,
@@ -161,6 +162,7 @@ struct cli_flags {
     bool is_strict;
     bool ignores_notices;
     const char *bundle; /* a path; NULL: not given */
+    bool is_editing;    /* dashboard: the page may write keys */
     bool wants_help;
     bool wants_version;
 };
