@@ -260,6 +260,10 @@ volumes: programs ## overwrite Fly.io's volumes at the manual's share, with a ba
 	scripts/setup.sh test
 	/usr/bin/python3 test/large/volumes_test.py $(TESTS)
 
+memory: release-programs ## run the cases that depend on resident memory or a byte rate, one at a time; needs root; TESTS= selects
+	scripts/setup.sh test
+	$(ON_RELEASE) test/schedule/memory.sh $(TESTS)
+
 noisy: release-programs ## run bursts and noisy neighbors in cgroups of 128 MB to 8 GB; needs root and Go
 	scripts/setup.sh test
 	$(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/bursts.py

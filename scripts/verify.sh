@@ -30,6 +30,7 @@ robustness           release  make robustness
 mesh                 release  make mesh PERCENT=10
 backup-faults        release  make backup-faults PERCENT=10 PHALANX_JOBS=4
 backup-s3            release  make backup-s3
+memory               release  make memory
 noisy                release  make noisy
 large-entries        release  make large-entries
 volumes              release  make volumes TESTS='large_values_on_1_gb little_live_data_on_512_mb'

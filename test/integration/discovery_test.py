@@ -8,12 +8,12 @@ import shutil
 import socket
 import time
 
-from support import expect, main, membership, network, test
+from support import expect, main, membership, memory_test, network, test
 from support.client import CallFailed
 from support.cluster import TIMINGS
 from support.network import Network
 from support.proto import cluster as messages
-from support.story import IS_INSTRUMENTED, is_soon, patient, slowness
+from support.story import is_soon, patient, slowness
 
 NAME = "phalanx.internal"
 LIMIT_S = 60
@@ -382,13 +382,14 @@ def made_up(chance, datagram):
     return chance.randbytes(chance.randrange(1, 1400))
 
 
-@test
+@memory_test
 def a_flood_harms_nobody(story):
     """Without a key the network is trusted not to forge."""
     outlive_flood(story, (replayed, cut, made_up))
 
 
 @test
+@memory_test
 def with_a_key_a_flood_that_forges_harms_nobody(story):
     outlive_flood(story, (replayed, cut, made_up, forged), GOSSIP_KEY="0123456789abcdef" * 4)
 
@@ -414,7 +415,7 @@ def outlive_flood(story, kinds, **settings):
     expect_works(nodes)
     grown = [after - was for was, after in zip(before, map(resident_kb, nodes))]
     story.say(count, "datagrams; memory has grown by", grown, "KB")
-    expect(IS_INSTRUMENTED or max(grown) < 8192, "memory grows:", grown)
+    expect(not story.measures_memory or max(grown) < 8192, "memory grows:", grown)
     for node in nodes:
         expect(node.is_running())
         expect("declares a node dead" not in node.log(), node.log()[-3000:])

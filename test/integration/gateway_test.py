@@ -11,8 +11,8 @@ import socket
 import ssl
 import threading
 
-from support import expect, main, test
-from support.story import IS_INSTRUMENTED, allow_files, patient, wait_until
+from support import expect, main, memory_test, test
+from support.story import allow_files, patient, wait_until
 from support.tls import Authority
 
 
@@ -439,6 +439,7 @@ def a_stop_under_load_is_a_stop(story):
 
 
 @test
+@memory_test
 def who_does_not_read_is_sent_no_more(story):
     """Each asks for 64 MB, and looks at none of it."""
     server = story.server(MEMORY_MB=512).start()
@@ -456,7 +457,7 @@ def who_does_not_read_is_sent_no_more(story):
     with open(f"/proc/{server.process.pid}/status", encoding="ascii") as status:
         used_mb = next(int(line.split()[1]) for line in status if line.startswith("RssAnon:")) // 1024
     story.say(used_mb, "MB in use")
-    expect(used_mb < 512 or IS_INSTRUMENTED, used_mb, "MB are in use")
+    expect(not story.measures_memory or used_mb < 512, used_mb, "MB are in use")
     for connection in lazy:
         connection.close()
 

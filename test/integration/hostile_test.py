@@ -8,7 +8,7 @@ import socket
 import threading
 import time
 
-from support import NotApplicable, expect, main, test
+from support import NotApplicable, expect, main, memory_test, test
 from support.client import Client, insist
 from support.cpu_limit import new_cgroup
 from support.http2 import (ACK, CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, HELLO, PING, PREFACE,
@@ -71,11 +71,11 @@ class Victim:
         self.answers(answer_seconds)
         limit = self.before_mb + SLACK_MB
         end = time.monotonic() + patient(BACK_SECONDS)
-        while self.rss_mb() > limit and not IS_INSTRUMENTED and time.monotonic() < end:
+        while self.rss_mb() > limit and self.story.measures_memory and time.monotonic() < end:
             time.sleep(0.05)
         self.story.say(f"{what}: {took:.1f} s, from {self.before_mb:.0f} MB to {peak:.0f} MB, and "
                        f"back to {self.rss_mb():.0f} MB")
-        if not IS_INSTRUMENTED:
+        if self.story.measures_memory:
             expect(self.rss_mb() <= limit, what, "keeps", self.rss_mb() - self.before_mb, "MB")
             expect(peak_mb is None or peak <= self.before_mb + peak_mb, what, "took", peak, "MB")
 
@@ -139,6 +139,7 @@ CLIENT_HELLO = bytes.fromhex("16030100c8010000c40303") + bytes(range(32)) + byte
 
 
 @test
+@memory_test
 def survives_what_is_not_http2(story):
     victim = Victim(story)
     greetings = [b"", b"\0" * 1000, b"\xff" * 100000, CLIENT_HELLO + b"\0" * 200,
@@ -161,6 +162,7 @@ def survives_what_is_not_http2(story):
 
 
 @test
+@memory_test
 def survives_streams_cut_anywhere(story):
     """A whole call, ended after every few bytes, by a close or by a reset."""
     victim = Victim(story)
@@ -176,6 +178,7 @@ def survives_streams_cut_anywhere(story):
 
 
 @test
+@memory_test
 def survives_messages_that_are_none(story):
     victim = Victim(story)
     put = kv.PutRequest(key=b"k", value=b"v").SerializeToString()
@@ -188,7 +191,7 @@ def survives_messages_that_are_none(story):
     expect(victim.server.client().get("k").value in (b"", b"v"))
 
 
-@test
+@memory_test
 def survives_an_oversized_message(story):
     victim = Victim(story)
     with victim.under("an endless message", peak_mb=100):
@@ -208,7 +211,7 @@ def survives_an_oversized_message(story):
 
 # ---- Floods -------------------------------------------------------------------------------------
 
-@test
+@memory_test
 def survives_floods(story):
     victim = Victim(story)
     opened = frame(HEADERS, END_HEADERS, 1, request_headers())
@@ -286,17 +289,17 @@ def check_rapid_resets(story, victim):
         expect(peak < 500 or IS_INSTRUMENTED, "nobody closed them; without that it is 1.3 GB")
 
 
-@test
+@memory_test
 def survives_rapid_resets(story):
     check_rapid_resets(story, Victim(story, MEMORY_MB=FLOOD_MEMORY_MB))
 
 
-@test
+@memory_test
 def survives_rapid_resets_with_four_threads(story):
     check_rapid_resets(story, Victim(story, MEMORY_MB=FLOOD_MEMORY_MB, GRPC_THREADS=4))
 
 
-@test
+@memory_test
 def small_calls_on_many_connections_are_no_rapid_resets(story):
     """They take as much memory for each byte. The pause makes gRPC read them faster than they are served."""
     victim = Victim(story, MEMORY_MB=8192, GRPC_THREADS=8)
@@ -322,7 +325,7 @@ def small_calls_on_many_connections_are_no_rapid_resets(story):
                 responses += head[3] == DATA
 
 
-@test
+@memory_test
 def a_client_of_a_large_node_may_cancel_as_many_calls_as_it_may_open(story):
     resetter = Resetter(Victim(story, MEMORY_MB=32768, GRPC_THREADS=1), b"/phalanx.v1.KVService/Put")
     with resetter.connection as connection:
@@ -335,7 +338,7 @@ def a_client_of_a_large_node_may_cancel_as_many_calls_as_it_may_open(story):
             expect(data, "the connection was closed")
 
 
-@test
+@memory_test
 def calls_without_a_message_excuse_no_rapid_resets(story):
     victim = Victim(story, MEMORY_MB=FLOOD_MEMORY_MB)
     resetter = Resetter(victim, b"/phalanx.v1.KVService/Put")
@@ -359,7 +362,7 @@ def calls_without_a_message_excuse_no_rapid_resets(story):
     expect(peak < 320 or IS_INSTRUMENTED, "the connection was closed late")
 
 
-@test
+@memory_test
 def closes_rapid_resets_on_a_node_with_a_cpu_limit(story):
     """With a sixteenth of a core, memory grows by less than 1 MiB between the guard's samples."""
     if IS_INSTRUMENTED:
@@ -386,7 +389,7 @@ def closes_rapid_resets_on_a_node_with_a_cpu_limit(story):
 
 # ---- Many, idle, slow ---------------------------------------------------------------------------
 
-@test
+@memory_test
 def carries_two_thousand_idle_connections(story):
     allow_files(4096)
     victim = Victim(story)
@@ -403,6 +406,7 @@ def carries_two_thousand_idle_connections(story):
 
 
 @test
+@memory_test
 def closes_half_open_connections(story):
     allow_files(4096)
     victim = Victim(story)
@@ -425,6 +429,7 @@ def closes_half_open_connections(story):
 
 
 @test
+@memory_test
 def goes_on_when_out_of_file_descriptors(story):
     allow_files(4096)
     victim = Victim(story, under=("bash", "-c", 'ulimit -n 96; exec "$0" "$@"'))
@@ -453,7 +458,7 @@ def goes_on_when_out_of_file_descriptors(story):
     expect(victim.server.terminate() == 0)
 
 
-@test
+@memory_test
 def serves_others_beside_slow_clients(story):
     victim = Victim(story)
     victim.server.client().put("large", story.random.randbytes(1 << 20))
@@ -488,7 +493,7 @@ def ask_and_never_read(victim, count, streams_each):
     return connections
 
 
-@test
+@memory_test
 def bounds_answers_that_nobody_takes(story):
     victim = Victim(story, MEMORY_MB=512)
     victim.server.client().put("large", story.random.randbytes(1 << 20))
@@ -504,6 +509,7 @@ def bounds_answers_that_nobody_takes(story):
 # ---- The HTTP page ------------------------------------------------------------------------------
 
 @test
+@memory_test
 def http_page_survives_the_same(story):
     victim = Victim(story)
     server = victim.server

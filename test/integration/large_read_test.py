@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import grpc
-from support import bulk, expect, main, test
+from support import bulk, expect, main, memory_test, test
 from support.cluster import STEADY
 from support.proto import etcd_kv, etcd_lease, kv
 from support.scene import ask, enable, login
@@ -76,10 +76,6 @@ def anonymous_mib(server):
 def handled_ranges(server, code=""):
     return sum(float(line.split()[-1]) for line in server.http("/metrics")[1].splitlines()
                if line.startswith("grpc_server_handled_total") and '"Range"' in line and f'code="{code}' in line)
-
-
-def is_sanitized(server):
-    return "san.so" in Path(f"/proc/{server.process.pid}/maps").read_text()
 
 
 @test
@@ -170,6 +166,7 @@ def a_stream_ends_when_its_permission_does(story):
 
 
 @test
+@memory_test
 def responses_queue_for_half_of_the_memory(story):
     server, client = given_mib(story, 70, MEMORY_MB=128)
     code, text = end_of(begin(client.channel, "Range"))
@@ -189,7 +186,7 @@ def responses_queue_for_half_of_the_memory(story):
     stalled.initial_metadata()
     impatient = begin(client.channel, "Range", timeout=0.05, limit=63 * KEYS_PER_MIB)
     expect(end_of(impatient)[0] in (CODE.DEADLINE_EXCEEDED, CODE.UNAVAILABLE))
-    expect(is_sanitized(server) or anonymous_mib(server) - idle_mib < 1.2 * 63)
+    expect(not story.measures_memory or anonymous_mib(server) - idle_mib < 1.2 * 63)
     expect(client.get(bulk.key(0)).found and len(read(client, limit=50).kvs) == 50)
     expect(len(read(client, limit=63 * KEYS_PER_MIB).kvs) == 63 * KEYS_PER_MIB)
     expect(end_of(stalled)[0] != CODE.OK)
@@ -249,6 +246,7 @@ def large_responses_to_writes_equal_small_ones(story):
 
 
 @test
+@memory_test
 def unreceived_responses_to_writes_take_bounded_memory(story):
     server, client = given_mib(story, 20, MEMORY_MB=256)
     ops = [{"request_range": bulk.PREFIX}, {"request_put": {"key": b"x"}}]
@@ -256,7 +254,7 @@ def unreceived_responses_to_writes_take_bounded_memory(story):
     for _ in range(20):
         stalled.append(begin_txn(channel, *ops))
         stalled[-1].initial_metadata()
-    expect(is_sanitized(server) or anonymous_mib(server) < 256, anonymous_mib(server))
+    expect(not story.measures_memory or anonymous_mib(server) < 256, anonymous_mib(server))
     expect(end_of(begin_txn(client.channel, *ops))[0] == CODE.OK)
     codes = [end_of(call)[0] for call in stalled]
     expect(0 < codes.count(CODE.OK) <= 7 and CODE.ABORTED in codes and CODE.RESOURCE_EXHAUSTED not in codes, codes)

@@ -8,7 +8,7 @@ import socket
 import time
 
 import websocket
-from support import bulk, expect, main, noise, test
+from support import bulk, expect, main, memory_test, noise, test
 from support.cluster import STEADY
 from support.neighborhood import Neighborhood
 from support.pipeline import Pipeline, put
@@ -66,7 +66,7 @@ def connect(story, node):
     return connection
 
 
-@test
+@memory_test
 def bulk_writers_cost_nobody_a_forwarded_lease(story):
     place = Neighborhood(story, 2, 128)
     outcomes = place.expect_undisturbed(("unary", "put"), ("leader", "follower"), clients=48)
@@ -75,7 +75,7 @@ def bulk_writers_cost_nobody_a_forwarded_lease(story):
     wait_until(lambda: admission(place.leader, "used_bytes", "bulk_requests") == 0, 20, "free memory")
 
 
-@test
+@memory_test
 def watchers_that_stop_reading_cost_nobody_a_connection(story):
     place = Neighborhood(story, 1, 128)
     place.expect_undisturbed(("stream", "stall"), ("leader", "leader"), clients=100)
@@ -93,7 +93,7 @@ def senders_that_stall_keep_nobody_waiting(story):
     expect(admission(server, "refused_total", "waiting_requests") < 100)
 
 
-@test
+@memory_test
 def an_http_list_is_never_in_memory_as_a_whole(story):
     keys = 200_000
     place = Neighborhood(story, 1, 64)

@@ -11,7 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
-from support import bulk, expect, main, test
+from support import bulk, expect, main, memory_test, test
 from support.client import CallFailed, Client
 from support.neighborhood import Neighborhood, anonymous_mb
 from support.pipeline import Pipeline, get, put, request
@@ -109,7 +109,7 @@ def many_pipelines_wait_for_each_other(story):
     expect(set(details) == {""}, details)
 
 
-@test
+@memory_test
 def slow_senders_are_served_and_only_one_below_the_minimal_rate_is_refused(story):
     """The bulk lane holds 4 of these puts, and 11 fill waiting_requests. With over 14 in that class, the server may
     refuse some once they all arrive and its memory is low."""
@@ -126,7 +126,7 @@ def slow_senders_are_served_and_only_one_below_the_minimal_rate_is_refused(story
     expect_served(calls)
 
 
-@test
+@memory_test
 def a_sender_may_stall_while_memory_is_free(story):
     server = story.server(MEMORY_MB=8192, GRPC_THREADS=1).start()
     link = SlowLink(story, server, 2000)
@@ -136,7 +136,7 @@ def a_sender_may_stall_while_memory_is_free(story):
     expect_served(calls)
 
 
-@test
+@memory_test
 def a_fast_client_passes_slow_senders_also_after_a_large_put(story):
     server = story.server(MEMORY_MB=64).start()
     slow, client = SlowLink(story, server, 30_000), server.client()
@@ -148,7 +148,7 @@ def a_fast_client_passes_slow_senders_also_after_a_large_put(story):
         expect(not any(upload.done() for upload in uploads), "a put waited for the slow ones, or displaced one")
 
 
-@test
+@memory_test
 def a_crowd_of_slow_senders_is_charged_in_full_also_after_small_puts(story):
     """Those that stayed in the gate at the charge of a small put would all be written at once."""
     server = story.server(MEMORY_MB=128, GRPC_THREADS=1).start()
@@ -168,7 +168,7 @@ def server_for_slow_readers(story, memory_mb, value_count):
     return server
 
 
-@test
+@memory_test
 def a_slow_reader_keeps_its_list_while_another_waits(story):
     server = server_for_slow_readers(story, memory_mb=64, value_count=20)
     slow = SlowLink(story, server, 300_000)
@@ -180,7 +180,7 @@ def a_slow_reader_keeps_its_list_while_another_waits(story):
     expect(admission(server, "wait_seconds_total", "lists") > 0)
 
 
-@test
+@memory_test
 def a_get_passes_slow_readers_of_pages(story):
     server = server_for_slow_readers(story, memory_mb=128, value_count=7)
     slow, client = SlowLink(story, server, 100_000), server.client()
@@ -194,7 +194,7 @@ def a_get_passes_slow_readers_of_pages(story):
     wait_until(lambda: admission(server, "used_bytes", "responses") == 0, 20, "free memory")
 
 
-@test
+@memory_test
 def slow_readers_of_pages_do_not_wait_for_each_other_on_a_large_node(story):
     server = server_for_slow_readers(story, memory_mb=8192, value_count=7)
     # With more pieces, a busy machine reads so slowly that the server's TCP timeout ends the connections.
@@ -212,7 +212,7 @@ def json_range(address, **keys):
         return json.load(connection.getresponse())["kvs"]
 
 
-@test
+@memory_test
 def a_json_get_passes_slow_json_readers(story):
     server = server_for_slow_readers(story, memory_mb=256, value_count=4)
     server.put("medium", bytes(300_000))
@@ -227,7 +227,7 @@ def a_json_get_passes_slow_json_readers(story):
     expect(all(len(read.result()) == 4 for read in reads))
 
 
-@test
+@memory_test
 def writes_wait_for_the_memory_of_their_responses(story):
     server = server_for_slow_readers(story, memory_mb=64, value_count=60)
     slow = SlowLink(story, server, 300_000)
@@ -258,7 +258,7 @@ def begin_writes(server, count, response_mb, value_bytes=50_000):
             for _ in range(count)]
 
 
-@test
+@memory_test
 def slow_readers_do_not_delay_writes_that_return_a_value(story):
     for reader_count, megabytes, name in ((2, 40, "lists"), (8, 7, "pages")):
         server, _, _ = with_slow_readers(story, reader_count, megabytes, name)
@@ -278,7 +278,7 @@ def expect_others_to_pass(server, slow, reads, waiting, name):
     wait_until(lambda: admission(server, "used_bytes", "waiting_requests") == 0, 20, "free memory")
 
 
-@test
+@memory_test
 def writes_that_wait_for_slow_readers_let_other_requests_pass(story):
     """The gate holds 195 of these writes, so more would block the other requests if they stayed there. The class
     waiting_requests holds 236, because it counts each twice. Beyond that, a write may be refused."""
@@ -286,7 +286,7 @@ def writes_that_wait_for_slow_readers_let_other_requests_pass(story):
     expect_others_to_pass(server, slow, reads, begin_writes(server, 210, 6), "lists")
 
 
-@test
+@memory_test
 def reads_that_wait_for_slow_readers_let_other_requests_pass(story):
     server, slow, reads = with_slow_readers(story, 8, 7, "pages")
     client, compare = server.client(), {"key": b"absent", "target": "VALUE", "value": bytes(60_000)}
@@ -303,7 +303,7 @@ def expect_some_refused_and_the_rest_applied(server, writes):
     expect(bulk.call(server.client(), "Range", key=b"written").kvs[0].version == len(writes) - len(failures))
 
 
-@test
+@memory_test
 def writes_that_cannot_wait_in_memory_for_slow_readers_are_not_applied(story):
     """Up to 300 of these writes can wait while the server's memory is low, and about 400 otherwise."""
     server, slow, reads = with_slow_readers(story, 1, 44, "lists")
@@ -321,7 +321,7 @@ def writes_that_cannot_wait_in_memory_for_slow_readers_are_not_applied(story):
     expect_some_refused_and_the_rest_applied(server, writes)
 
 
-@test
+@memory_test
 def a_waiting_request_does_not_keep_the_rest_of_its_pipeline_message(story):
     server, slow, _ = with_slow_readers(story, 1, 44, "lists")
     pipeline, count = Pipeline(server.client()), 120
@@ -354,7 +354,7 @@ def an_unread_pipeline_does_not_delay_the_reads_of_its_connection(story):
     pipeline.take(40)
 
 
-@test
+@memory_test
 def requests_that_cannot_wait_in_memory_are_refused_one_by_one(story):
     """About 100 of these writes fill waiting_requests and the bulk lane. The others queue until memory is low."""
     if IS_INSTRUMENTED:

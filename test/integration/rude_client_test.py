@@ -9,7 +9,7 @@ import socket
 import threading
 import time
 
-from support import expect, main, test
+from support import expect, main, memory_test, test
 from support.client import CallFailed, Client
 from support.proto import kv
 from support.story import IS_INSTRUMENTED, allow_files, patient, slowness, wait_until
@@ -134,12 +134,12 @@ def check_memory(story, memory_mb, count, channels):
     server.client().put("and", "on")
 
 
-@test
+@memory_test
 def three_hundred_large_puts_at_once_fit_512_megabytes(story):
     check_memory(story, 512, 300, 1)
 
 
-@test
+@memory_test
 def sixteen_large_puts_at_once_fit_128_megabytes(story):
     check_memory(story, 128, 16, 4)
 
@@ -324,7 +324,7 @@ def patiently(call, seconds=30):
             time.sleep(0.05)
 
 
-@test
+@memory_test
 def survives_all_of_them_at_once_and_can_be_emptied(story):
     """A lone node with 512 MB, 1,024 descriptors and 300 MB of disk. PHALANX_RUDE_SECONDS tells for
     how long: an hour in `make soak`."""

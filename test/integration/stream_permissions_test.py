@@ -10,7 +10,7 @@ import subprocess
 import time
 
 import grpc
-from support import expect, main, proto, test
+from support import expect, main, memory_test, proto, test
 from support.client import CallFailed
 from support.cluster import STEADY, TIMINGS
 from support.pipeline import Pipeline, get, put, request
@@ -290,6 +290,7 @@ def leases_are_renewed_while_responses_use_their_whole_budget(story):
 
 
 @test
+@memory_test
 def millions_of_tiny_fields_take_little_memory(story):
     server = story.server(MEMORY_MB=512).start()
     process = pathlib.Path(f"/proc/{server.process.pid}")
@@ -300,8 +301,7 @@ def millions_of_tiny_fields_take_little_memory(story):
     expect(next(pipeline.stream).responses)
     pipeline.stream.cancel()
     peak_kib = int(re.search(r"VmHWM:\s*(\d+)", (process / "status").read_text())[1])
-    has_sanitizer = re.search("lib[at]san", (process / "maps").read_text())
-    expect(has_sanitizer or peak_kib < 128 * 1024, peak_kib)
+    expect(not story.measures_memory or peak_kib < 128 * 1024, peak_kib)
     expect(server.terminate() == 0)
 
 

@@ -60,7 +60,7 @@ def commands_of(target):
 def the_rows_that_depend_on_grpc_test_the_shipped_build(_):
     scaffolding = ("test/upgrade/run.sh -- true # builds the previous version", "printf '%s\\n' \\",
                    "| xargs -t -L1 -P2 env")
-    for target in ("upgrade", "mesh", "noisy", "harmless-faults", "etcd-e2e", "etcd-tests", "robustness"):
+    for target in ("upgrade", "mesh", "memory", "noisy", "harmless-faults", "etcd-e2e", "etcd-tests", "robustness"):
         commands = commands_of(target)
         tests = [line for line in commands[commands.index("scripts/dist/for_tests.sh") + 1:]
                  if not re.search(r"setup\.sh|heap_test", line) and line.strip() not in scaffolding]

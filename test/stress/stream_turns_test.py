@@ -8,7 +8,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 
 import support.proto  # noqa: F401 - configures gRPC before its first import
-from support import expect, main, test
+from support import expect, main, memory_test, test
 from support.story import wait_until
 
 # isort: split
@@ -106,7 +106,7 @@ def stalled_senders_do_not_hold_up_a_new_client(story):
     expect_served_soon(newcomer)
 
 
-@test
+@memory_test
 def distant_senders_do_not_hold_up_a_new_client(story):
     node = Node(story)
     message = node.put(100 * loads.KIB)

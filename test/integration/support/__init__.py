@@ -19,7 +19,8 @@
 every process it started and unmounts what it mounted, also when the test fails; a failure shows
 the end of the servers' logs, and keeps `story.directory`. Chance comes from `story.random` only: the
 seed is printed with the command that replays it (PHALANX_SEED). `story.rounds(n)` is n, or
-PHALANX_ROUNDS for the long run.
+PHALANX_ROUNDS for the long run. Tests marked `@memory_test` run when they are named, or instead of the
+others with PHALANX_MEMORY=1.
 
     story.server(NAME=value, ...)  not yet started; settings as in its environment
     server.start(), .kill(), .terminate(), .exit_status(), .log(), .address, .http(path)
@@ -43,6 +44,6 @@ was built last. Start servers from the script's main thread: they die with it. E
 loopback.
 """
 
-from support.story import NotApplicable, Skip, Story, expect, main, test
+from support.story import NotApplicable, Skip, Story, expect, main, memory_test, test
 
-__all__ = ["NotApplicable", "Skip", "Story", "expect", "main", "test"]
+__all__ = ["NotApplicable", "Skip", "Story", "expect", "main", "memory_test", "test"]

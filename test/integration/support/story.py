@@ -47,6 +47,7 @@ IS_INSTRUMENTED = os.path.isfile(SERVER) and b"san_init\0" in pathlib.Path(SERVE
 
 SKIPPED = 77
 IS_CI = os.environ.get("CI") == "true"
+IS_MEMORY_RUN = os.environ.get("PHALANX_MEMORY") == "1"
 
 # Before ctest's own limit of 900 s, which would not let us clean up.
 TIME_LIMIT_S = 850
@@ -167,6 +168,7 @@ class Story:
         self.plans_crash = False  # the test makes a server die of a fatal signal
         self.plans_corruption = False  # the test corrupts files, on which LMDB may crash
         self.plans_divergence = False  # the test gives members different data
+        self.measures_memory = False  # the test may check resident memory; see memory_test()
         self._processes = []
         self._ends = []  # undone in reverse order
 
@@ -262,11 +264,20 @@ class Story:
 # ---- Running a script's tests -------------------------------------------------------------------
 
 _tests = []
+_memory_tests = []
 
 
 def test(function):
     """Marks a function as a test; its name is a sentence."""
     _tests.append(function)
+    return function
+
+
+def memory_test(function):
+    """Marks a test that depends on resident memory or on a byte rate. `make memory` runs these, one at a time.
+
+    With @test as well, it also runs among the others, where `story.measures_memory` is false."""
+    _memory_tests.append(function)
     return function
 
 
@@ -299,6 +310,7 @@ def _outcome(function, story):
 def run(function, seed):
     """Tells how it ended, in a line that begins with ok, not applicable, skipped or FAILED."""
     story = Story(function.__name__, seed)
+    story.measures_memory = not IS_INSTRUMENTED and (IS_MEMORY_RUN or function not in _tests)
     outcome = ""
     try:
         try:
@@ -328,19 +340,31 @@ def _run_and_record(function, seed):
     return outcome
 
 
+def _choose(names):
+    everything = list(dict.fromkeys(_tests + _memory_tests))
+    if unknown := set(names) - {function.__name__ for function in everything}:
+        sys.exit(f"this script has no test {', '.join(sorted(unknown))}")
+    if names:
+        return [function for function in everything if function.__name__ in names]
+    if IS_MEMORY_RUN:
+        return _memory_tests
+    return everything if IS_INSTRUMENTED else _tests  # sanitizers should see the floods too
+
+
 def main():
     seed = os.environ.get("PHALANX_SEED") or str(random.SystemRandom().randrange(10**9))
     for binary in (SERVER, CLI):
         if not os.path.exists(binary):
             sys.exit(f"there is no {binary}: build it, or set PHALANX_SERVER and PHALANX_CLI")
-    chosen = [function for function in _tests
-              if len(sys.argv) == 1 or function.__name__ in sys.argv[1:]]
-    if unknown := set(sys.argv[1:]) - {function.__name__ for function in chosen}:
-        sys.exit(f"this script has no test {', '.join(sorted(unknown))}")
+    chosen = _choose(sys.argv[1:])
+    if _memory_tests and not chosen:
+        print("this script has only memory tests; `make memory` runs them")
+        sys.exit(0)
     if (jobs := min(int(os.environ.get("PHALANX_JOBS") or 1), len(chosen))) > 1:
         statuses = set(run_together([function.__name__ for function in chosen], seed, jobs))
         sys.exit(1 if statuses - {0, SKIPPED} else max(statuses))
-    print(f"replay: PHALANX_SEED={seed} python3 {' '.join(sys.argv)}\nserver: {SERVER}", flush=True)
+    replay = f"replay: {'PHALANX_MEMORY=1 ' if IS_MEMORY_RUN else ''}PHALANX_SEED={seed} python3 {' '.join(sys.argv)}"
+    print(f"{replay}\nserver: {SERVER}", flush=True)
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job ignores it
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     signal.signal(signal.SIGALRM, _out_of_time)
@@ -352,6 +376,6 @@ def main():
         results.append(_run_and_record(function, seed))
         print(results[-1], flush=True)
     if not results or any(result.startswith("FAILED") for result in results):
-        print(f"replay: PHALANX_SEED={seed} python3 {' '.join(sys.argv)}", flush=True)
+        print(replay, flush=True)
         sys.exit(1)
     sys.exit(SKIPPED if any(result.startswith("skipped") for result in results) else 0)
