@@ -139,20 +139,14 @@ static void log_assertions_only(gpr_log_func_args *args) {
 }
 
 /* Debian builds Abseil without NDEBUG, so it tracks each mutex in a deadlock graph: 5 % of a put's
- * CPU time. The switch has only a C++ name, which differs between Debian 12 and 13. */
+ * CPU time. The switch has only a C++ name, which third_party/libraries.cmake derives. */
 static void stop_deadlock_detection(void) {
     enum { IGNORE = 0 };
-    static const char *const names[] = {
-        "_ZN4absl7debian329SetMutexDeadlockDetectionModeENS0_15OnDeadlockCycleE",
-        "_ZN4absl7debian729SetMutexDeadlockDetectionModeENS0_15OnDeadlockCycleE",
-    };
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        void (*set_mode)(int mode) = NULL;
-        void *symbol = dlsym(RTLD_DEFAULT, names[i]);
-        memcpy(&set_mode, &symbol, sizeof set_mode);
-        if (set_mode)
-            set_mode(IGNORE);
-    }
+    void (*set_mode)(int mode) = NULL;
+    void *symbol = dlsym(RTLD_DEFAULT, PHALANX_ABSEIL_DEADLOCK_SWITCH);
+    memcpy(&set_mode, &symbol, sizeof set_mode);
+    if (set_mode)
+        set_mode(IGNORE);
 }
 
 void rpc__grpc_init(void) {
