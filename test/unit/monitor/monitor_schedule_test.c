@@ -108,6 +108,12 @@ static void a_new_leader_sends_nothing_while_a_voter_is_lost(void **state) {
     assert_int_equal(requests_in(10 * MINUTE_S), 0);
 }
 
+/* The request that was due in its earlier leadership would go out before the finding appears. */
+static void a_returning_leader_sends_nothing_while_a_voter_is_lost(void **state) {
+    assert_int_not_equal(requests_in(10 * MINUTE_S), 0);
+    a_new_leader_sends_nothing_while_a_voter_is_lost(state);
+}
+
 static void restarts_without_a_pause_between_them_skip_no_request(void **state) {
     (void)state;
     unsigned count = 0;
@@ -156,6 +162,7 @@ int main(void) {
         TEST(only_the_leader_sends_one_request_a_minute),
         TEST(a_lost_voter_stops_the_requests_until_it_returns),
         TEST(a_new_leader_sends_nothing_while_a_voter_is_lost),
+        TEST(a_returning_leader_sends_nothing_while_a_voter_is_lost),
         TEST(restarts_without_a_pause_between_them_skip_no_request),
         TEST(a_finding_of_a_follower_stops_the_requests_even_if_it_is_unknown),
         TEST(a_notice_stops_nothing_and_hides_nothing),
