@@ -43,6 +43,7 @@ struct cli_caller {
     bool expects_too_large; /* likewise */
     bool was_too_large;     /* the newest request, if that was expected */
     bool was_retried;       /* the newest request */
+    struct failure failure; /* why the newest request failed */
     struct cli_refusal refusal;
     uint64_t retry_at_ms; /* after a refusal; 0: at once */
     uint64_t generation;  /* of the credentials, when the newest request began */
@@ -198,6 +199,10 @@ struct cli_pool *cli_caller_probes(const struct cli_caller *caller, size_t index
 
 enum rpc_code cli_caller_code(const struct cli_caller *caller) {
     return caller->code;
+}
+
+const char *cli_caller_failure(const struct cli_caller *caller) {
+    return caller->failure.text;
 }
 
 bool cli_caller_was_retried(const struct cli_caller *caller) {
@@ -446,11 +451,12 @@ static enum cli_exit conclude(const struct pursuit *p, const char *command,
     p->caller->was_retried = p->sent_count > 0;
     if (cli_remedy_of(&p->outcome) == CLI_FINAL)
         cli_refusal_note_success(&p->caller->refusal, p->begun_at_ms);
+    if (end != CLI_EXIT_OK)
+        p->caller->failure = describe_failures(p, end);
     if (end == CLI_EXIT_OK || is_expected)
         return end;
     if (!note_failure(p) || p->caller->use == RPC_USE_REQUESTS)
-        cli_error("%s: %s%s%s", command, describe_failures(p, end).text, cli_advice_on(advice, end),
-                  more);
+        cli_error("%s: %s%s%s", command, p->caller->failure.text, cli_advice_on(advice, end), more);
     return end;
 }
 

@@ -76,6 +76,8 @@ enum cli_exit cli_caller_change(struct cli_caller *caller, const char *command,
 
 /* How the newest request of those above ended. */
 enum rpc_code cli_caller_code(const struct cli_caller *caller);
+/* Why it failed, as on stderr, but without the command and the advice. */
+const char *cli_caller_failure(const struct cli_caller *caller);
 /* Whether the newest request, which succeeded, needed more than one attempt. */
 bool cli_caller_was_retried(const struct cli_caller *caller);
 
