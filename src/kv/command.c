@@ -52,6 +52,10 @@ static const char *check_simple(const struct kv_request *request) {
         return is_scan ? "start: at most 480 bytes" : "key: at most 480 bytes";
     if (request->end.len > KEY_BYTES_MAX)
         return "end: at most 480 bytes";
+    if (request->prefix.len > KEY_BYTES_MAX)
+        return "prefix: at most 480 bytes";
+    if (request->delimiter.len > KEY_BYTES_MAX)
+        return "delimiter: at most 480 bytes";
     if (request->value.len > VALUE_BYTES_MAX)
         return "value: at most 1 MiB (1048576 bytes)";
     if (request->end.len > 0 && bytes_compare(request->end, request->key) < 0)

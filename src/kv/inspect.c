@@ -1,7 +1,6 @@
 #include "kv/inspect_internal.h"
 
 #include "kv/lease.h"
-#include "kv/logins.h"
 #include "kv/permission.h"
 
 #define LEASES_DEFAULT 100
@@ -169,19 +168,12 @@ static enum status inspect_leases(struct kv_inspector *in) {
 /* ---- What the caller may read ---------------------------------------------------------------- */
 
 static enum status inspect_readable(struct kv_inspector *in) {
-    static const struct kv_span all_keys;
-    struct kv_login login;
-    in->result->readable = &all_keys;
-    in->result->readable_count = 1;
-    if (!in->m->auth.is_enabled)
-        return STATUS_OK;
-    enum status status = kv__login_find(in->m, in->pin->request->caller.user, &login);
-    if (status != STATUS_OK || login.rights->is_admin)
-        return status;
-    in->result->readable = login.rights->readable.spans;
-    in->result->readable_count = least(login.rights->readable.count, READABLE_MAX);
-    in->result->has_more = login.rights->readable.count > READABLE_MAX;
-    return STATUS_OK;
+    size_t count = 0;
+    enum status status =
+        kv__permission_readable(in->m, in->pin->request, &in->result->readable, &count);
+    in->result->readable_count = least(count, READABLE_MAX);
+    in->result->has_more = count > READABLE_MAX;
+    return status;
 }
 
 /* ---- All kinds ------------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 #include "kv/lease_checks.h"
 #include "kv/logins.h"
 #include "kv/range.h"
+#include "kv/scan.h"
 #include "kv/txn.h"
 
 #include <stdlib.h>
@@ -36,6 +37,17 @@ static void need_span(struct check *check, enum kv_permission_kind kind, struct 
 
 static void need_key(struct check *check, enum kv_permission_kind kind, struct bytes key) {
     need_span(check, kind, (struct kv_span){.key = key});
+}
+
+/* A scan of a folder leaves out what the caller may not read. If that is everything, it is refused,
+ * so that the folder does not seem empty. */
+static void need_scan(struct check *check, const struct kv_request *request) {
+    uint8_t memory[KEY_BYTES_MAX];
+    const struct kv_span span = kv__scan_span(request, memory);
+    if (request->delimiter.len > 0)
+        check->is_denied |= !kv__span_set_overlaps(permitted(check, KV_READ), &span);
+    else
+        need_span(check, KV_READ, span);
 }
 
 /* ---- Leases -------------------------------------------------------------------------------- */
@@ -203,7 +215,7 @@ static enum status check_request(struct check *check, const struct kv_request *r
     case KV_TXN:
     case KV_READ_TXN: return check_encoded(check, request->txn);
     case KV_GET: need_key(check, KV_READ, request->key); return STATUS_OK;
-    case KV_SCAN: need_span(check, KV_READ, kv__scan_span(request)); return STATUS_OK;
+    case KV_SCAN: need_scan(check, request); return STATUS_OK;
     case KV_INSPECT:
         if (request->inspection->kind != KV_INSPECT_READABLE)
             need_span(check, KV_READ, request->range.span);
@@ -317,5 +329,21 @@ enum status kv__permission_step(struct kv_machine *m, const struct kv_request *r
     *response = kv__problem_response(problem);
     /* Of a write with a request id, an earlier try may have been permitted and applied. */
     response->is_not_applied = !request->has_request_id;
+    return STATUS_OK;
+}
+
+enum status kv__permission_readable(struct kv_machine *m, const struct kv_request *request,
+                                    const struct kv_span **ret_spans, size_t *ret_count) {
+    static const struct kv_span all_keys;
+    struct kv_login login;
+    bool reads_all = is_open(m, request);
+    if (!reads_all) {
+        enum status status = kv__login_find(m, request->caller.user, &login);
+        if (status != STATUS_OK)
+            return status;
+        reads_all = login.rights->is_admin;
+    }
+    *ret_spans = reads_all ? &all_keys : login.rights->readable.spans;
+    *ret_count = reads_all ? 1 : login.rights->readable.count;
     return STATUS_OK;
 }

@@ -21,4 +21,9 @@ MUST_USE enum status kv__permission_step(struct kv_machine *m, const struct kv_r
                                          struct kv_permission_progress *progress,
                                          struct kv_response *response);
 
+/* The keys that the caller of a permitted request may read, as in struct kv_span_set. They are
+ * borrowed until the next check. The statuses are those of kv_machine_apply(). */
+MUST_USE enum status kv__permission_readable(struct kv_machine *m, const struct kv_request *request,
+                                             const struct kv_span **ret_spans, size_t *ret_count);
+
 #endif

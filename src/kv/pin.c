@@ -152,6 +152,8 @@ static enum status reserve_scan(const struct kv_output *output, const struct kv_
     size_t bytes = 0;
     for (size_t i = 0; i < scan->item_count; i++)
         bytes += 2 * (sizeof scan->items[i] + scan->items[i].key.len + scan->items[i].value.len);
+    for (size_t i = 0; i < scan->folder_count; i++)
+        bytes += 2 * (sizeof scan->folders[i] + scan->folders[i].len);
     return output->reserve(output->context, bytes);
 }
 

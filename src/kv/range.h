@@ -21,14 +21,6 @@ struct kv_walk {
     size_t history_bytes; /* the cost of keys that have changed since `revision`, or are deleted */
 };
 
-/* The keys of a KV_SCAN. */
-static inline struct kv_span kv__scan_span(const struct kv_request *request) {
-    return (struct kv_span){
-        .key = request->key.len > 0 ? request->key : kv_smallest_key(),
-        .end = request->end.len > 0 ? request->end : kv_smallest_key(),
-    };
-}
-
 /* Like bytes_compare(), for revisions, versions and leases. */
 static inline int kv__order_numbers(int64_t a, int64_t b) {
     return (a > b) - (a < b);

@@ -5,6 +5,7 @@
 #include "kv/origin.h"
 #include "kv/permission.h"
 #include "kv/range.h"
+#include "kv/scan.h"
 #include "kv/txn.h"
 
 /* The key's newest version may belong to the paused entry. */
@@ -39,54 +40,6 @@ static void read_get(struct kv_machine *m, const struct kv_request *request,
     response->item.key = request->key;
 }
 
-struct scan {
-    struct kv_machine *m;
-    const struct kv_request *request;
-    struct kv_response *response;
-    size_t count;
-    size_t bytes;
-};
-
-/* Whether one more item fits the response. The first one always does. */
-static bool has_space(const struct scan *scan) {
-    const struct kv_request *request = scan->request;
-    size_t limit = request->limit > 0 && (uint64_t)request->limit < SCAN_ITEMS_MAX
-                       ? (size_t)request->limit
-                       : SCAN_ITEMS_MAX;
-    return scan->count == 0 || (scan->count < limit && scan->bytes <= SCAN_BYTES_MAX);
-}
-
-static enum status scan_item(void *context, const struct kv_item *item) {
-    struct scan *scan = context;
-    if (item->key.len > KEY_BYTES_MAX)
-        return STATUS_OK; /* phalanx.v1 has no such keys, and its clients no space for them */
-    scan->bytes += item->key.len + item->value.len;
-    if (!has_space(scan)) {
-        scan->response->has_more = true;
-        return STATUS_STALE;
-    }
-    scan->m->items[scan->count++] = *item;
-    return STATUS_OK;
-}
-
-static void read_scan(struct kv_machine *m, const struct kv_request *request,
-                      struct kv_response *response) {
-    struct scan scan = {.m = m, .request = request, .response = response};
-    struct kv_walk walk = {
-        .span = {.key = request->key,
-                 .end = request->end.len > 0 ? request->end : kv_smallest_key()},
-        .revision = m->meta.revision,
-        .wants_values = true,
-    };
-    enum status status = kv__range_each(m, &walk, scan_item, &scan);
-    if (status != STATUS_OK) {
-        *response = (struct kv_response){.status = status};
-        return;
-    }
-    response->items = m->items;
-    response->item_count = scan.count;
-}
-
 static void read_range(struct kv_machine *m, const struct kv_request *request,
                        struct kv_response *response) {
     response->problem = kv__range_problem(m, request->range.revision);
@@ -109,7 +62,7 @@ static void answer(struct kv_machine *m, const struct kv_request *request,
                    struct kv_response *response) {
     switch (request->operation) {
     case KV_GET: read_get(m, request, response); return;
-    case KV_SCAN: read_scan(m, request, response); return;
+    case KV_SCAN: kv__scan_read(m, request, response); return;
     case KV_RANGE: read_range(m, request, response); return;
     case KV_READ_TXN: read_txn(m, request, response); return;
     case KV_LEASE_RENEW:

@@ -305,18 +305,21 @@ struct kv_request {
     bool has_request_id;
     uint64_t client_id;
     uint64_t sequence;
-    int64_t limit;         /* scan: the most items; 0: as many as fit */
-    struct kv_range range; /* range */
-    size_t page_bytes;     /* range in key order: may end early after this much; 0: never */
-    bool skips_count;      /* range: its count is not needed */
-    struct bytes txn;      /* txn, read txn: made by kv_txn_encode() */
-    bool is_freeing;       /* txn: it has no puts */
-    bool may_be_large;     /* txn: kv_txn_may_be_large(); not part of the command */
-    bool has_budget;       /* txn: the limits of budget.h apply; needs KV_FORMAT_2_2 */
-    bool sweeps_little;    /* one cleanup step per added version; needs KV_FORMAT_2_1 */
-    bool has_origin;       /* `wall_at_ms`, user and `sender` are stored; needs KV_FORMAT_2_3 */
-    bool has_lock_origins; /* origins are kept for lock keys (lock_key.h); needs KV_FORMAT_2_4 */
-    uint64_t wall_at_ms;   /* when the write was proposed; needs KV_FORMAT_2_2; 0: unset */
+    int64_t limit;          /* scan: the most items; 0: as many as fit */
+    struct bytes prefix;    /* scan: only keys that begin with it */
+    struct bytes delimiter; /* scan: ends the name of a folder (see kv.proto); empty: no folders */
+    bool is_keys_only;      /* scan: items have no values, and the response has their sizes */
+    struct kv_range range;  /* range */
+    size_t page_bytes;      /* range in key order: may end early after this much; 0: never */
+    bool skips_count;       /* range: its count is not needed */
+    struct bytes txn;       /* txn, read txn: made by kv_txn_encode() */
+    bool is_freeing;        /* txn: it has no puts */
+    bool may_be_large;      /* txn: kv_txn_may_be_large(); not part of the command */
+    bool has_budget;        /* txn: the limits of budget.h apply; needs KV_FORMAT_2_2 */
+    bool sweeps_little;     /* one cleanup step per added version; needs KV_FORMAT_2_1 */
+    bool has_origin;        /* `wall_at_ms`, user and `sender` are stored; needs KV_FORMAT_2_3 */
+    bool has_lock_origins;  /* origins are kept for lock keys (lock_key.h); needs KV_FORMAT_2_4 */
+    uint64_t wall_at_ms;    /* when the write was proposed; needs KV_FORMAT_2_2; 0: unset */
     struct kv_sender sender;
     const struct kv_key_change *changes;
     size_t change_count;

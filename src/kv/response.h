@@ -78,7 +78,12 @@ struct kv_response {
     struct kv_item item;         /* get */
     const struct kv_item *items; /* scan; borrowed, like the bytes in the items */
     size_t item_count;
-    const char *detail;      /* static text that says what was wrong, or NULL */
+    /* Scan; borrowed. The value size of each item. NULL: the items have their values. */
+    const int64_t *value_sizes;
+    const struct bytes *folders; /* in order; each has the prefix and ends with the delimiter */
+    size_t folder_count;
+    struct bytes next;  /* with `has_more`: the next page's start; empty from servers before 2.10 */
+    const char *detail; /* static text that says what was wrong, or NULL */
     struct kv_result result; /* range, txn, read txn; borrowed */
     /* Leases. */
     int64_t lease;

@@ -119,3 +119,11 @@ bool kv__span_set_covers(const struct kv_span_set *set, const struct kv_span *sp
     return PLANTED(permit_by_first_key) ||
            (!kv_span_is_open(span) && !ends_before(found, span->end));
 }
+
+bool kv__span_set_overlaps(const struct kv_span_set *set, const struct kv_span *span) {
+    const struct kv_span *found = find(set, span->key);
+    if (found && (found->end.len == 0 || bytes_compare(span->key, found->end) < 0))
+        return true;
+    size_t following = found ? (size_t)(found - set->spans) + 1 : 0;
+    return following < set->count && kv_span_contains(span, set->spans[following].key);
+}

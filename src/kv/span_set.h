@@ -22,4 +22,7 @@ void kv__span_set_close(struct kv_span_set *set);
 /* For an empty span, whose end is not after its key, only the key is checked. */
 bool kv__span_set_covers(const struct kv_span_set *set, const struct kv_span *span);
 
+/* Whether the set has any key of a span that has an end. An empty span is treated as above. */
+bool kv__span_set_overlaps(const struct kv_span_set *set, const struct kv_span *span);
+
 #endif

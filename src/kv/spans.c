@@ -1,6 +1,7 @@
 /* Which keys a request is about. */
 #include "kv/command.h"
 #include "kv/range.h"
+#include "kv/scan.h"
 #include "kv/txn.h"
 #include "kv/unapplied.h"
 
@@ -53,21 +54,23 @@ static bool visit_encoded(struct visitor *v, struct bytes bytes) {
     return is_decoded && !v->reads_old;
 }
 
+static void visit_scan(const struct visitor *v, const struct kv_request *request) {
+    uint8_t memory[KEY_BYTES_MAX];
+    const struct kv_span span = kv__scan_span(request, memory);
+    v->visit(v->context, &span);
+}
+
 bool kv_request_spans(const struct kv_request *request, kv_span_visit *visit, void *context) {
     struct visitor v = {.visit = visit,
                         .context = context,
                         .is_write = kv_request_is_write(request)};
-    struct kv_span span;
     switch (request->operation) {
     case KV_PUT:
     case KV_DELETE:
     case KV_GET: visit_key(&v, request->key); return true;
     case KV_TXN:
     case KV_READ_TXN: return visit_encoded(&v, request->txn);
-    case KV_SCAN:
-        span = kv__scan_span(request);
-        visit(context, &span);
-        return true;
+    case KV_SCAN: visit_scan(&v, request); return true;
     case KV_RANGE: visit_range(&v, &request->range); return !v.reads_old;
     case KV_COMPACT:
     case KV_SWEEP:

@@ -4,7 +4,7 @@
 set(PHALANX_AREAS api backup cli cluster deploy etcd limits observability recovery security storage)
 
 # src/rpc, src/gateway, src/kv, src/watch
-set(area_api "^(api|any_node|clients|examples|examples_protocol|request_id|linear|links|origin|recipes)$|gateway|grpc|pipeline|watch|large_|_lock|undo")
+set(area_api "^(api|any_node|clients|examples|examples_protocol|folders|request_id|linear|links|origin|recipes)$|gateway|grpc|pipeline|watch|large_|_lock|undo")
 # src/backup
 set(area_backup "backup|lineage|lost_cluster")
 # cmd/phalanx

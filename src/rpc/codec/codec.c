@@ -18,6 +18,8 @@ bool rpc__decode_request(enum kv_operation operation, struct bytes body,
     point_into(body, &ret_request->key); /* as the strings must outlive the arena */
     point_into(body, &ret_request->value);
     point_into(body, &ret_request->end);
+    point_into(body, &ret_request->prefix);
+    point_into(body, &ret_request->delimiter);
     for (size_t i = 0; ret_request->changes != NULL && i < ret_request->change_count; i++)
         point_into(body, (struct bytes *)&ret_request->changes[i].key);
     return rpc__map_finish(&m) == NULL;

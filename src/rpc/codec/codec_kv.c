@@ -59,6 +59,9 @@ static void map_scan(struct rpc__map *m, phalanx_v1_ScanRequest *message,
     RPC__MAP_BYTES(ScanRequest, end, request->end);
     RPC__MAP(ScanRequest, limit, request->limit);
     RPC__MAP_ENUM(ScanRequest, consistency, request->is_stale, consistencies);
+    RPC__MAP_BYTES(ScanRequest, prefix, request->prefix);
+    RPC__MAP_BYTES(ScanRequest, delimiter, request->delimiter);
+    RPC__MAP(ScanRequest, keys_only, request->is_keys_only);
 }
 
 static void map_change(struct rpc__map *m, phalanx_v1_KeyChange *message,
@@ -129,13 +132,40 @@ void rpc__map_item(struct rpc__map *m, phalanx_v1_KeyValue *message, struct kv_i
     RPC__MAP(KeyValue, version, item->version);
 }
 
+/* A decoded page always has the sizes of its values, even if the server has sent the values. */
+static void map_scanned(struct rpc__map *m, phalanx_v1_KeyValue *message,
+                        struct kv_response *response, size_t index) {
+    struct kv_item *item = (struct kv_item *)&response->items[index];
+    int64_t *sizes = (int64_t *)response->value_sizes;
+    rpc__map_item(m, message, item);
+    RPC__MAP(KeyValue, lease, item->lease);
+    if (m->is_decoding && item->value.len > 0)
+        sizes[index] = (int64_t)item->value.len;
+    else if (sizes != NULL)
+        RPC__MAP(KeyValue, value_size, sizes[index]);
+}
+
+static void map_folders(struct rpc__map *m, phalanx_v1_ScanResponse *message,
+                        struct kv_response *response) {
+    RPC__MAP_ARRAY(ScanResponse, folders, response->folder_count, response->folders);
+    struct bytes *folders = (struct bytes *)response->folders;
+    for (size_t i = 0; i < response->folder_count; i++) {
+        if (m->is_decoding)
+            folders[i] = rpc__bytes_of(phalanx_v1_ScanResponse_folders(message, NULL)[i]);
+        else
+            CHECK(phalanx_v1_ScanResponse_add_folders(message, rpc__view_of(folders[i]), m->arena));
+    }
+}
+
 static void map_page(struct rpc__map *m, phalanx_v1_ScanResponse *message,
                      struct kv_response *response) {
     RPC__MAP_ARRAY(ScanResponse, items, response->item_count, response->items);
+    RPC__MAP_ARRAY(ScanResponse, items, response->item_count, response->value_sizes);
     for (size_t i = 0; i < response->item_count; i++)
-        rpc__map_item(m, RPC__MAP_ITEM(ScanResponse, items, i),
-                      (struct kv_item *)&response->items[i]);
+        map_scanned(m, RPC__MAP_ITEM(ScanResponse, items, i), response, i);
+    map_folders(m, message, response);
     RPC__MAP(ScanResponse, more, response->has_more);
+    RPC__MAP_BYTES(ScanResponse, next, response->next);
     RPC__MAP(ScanResponse, revision, response->revision);
 }
 

@@ -120,10 +120,10 @@ class Client:
         request = kv.GetRequest(key=_bytes(key), consistency=self._consistency(stale))
         return self.call("phalanx.v1.KVService/Get", request, kv.GetResponse, **options)
 
-    def scan(self, start="", end="", limit=0, stale=False, **options):
+    def scan(self, start="", end="", limit=0, stale=False, *, prefix=b"", delimiter=b"", keys_only=False, **options):
         """One page."""
-        request = kv.ScanRequest(start=_bytes(start), end=_bytes(end), limit=limit,
-                                 consistency=self._consistency(stale))
+        request = kv.ScanRequest(start=_bytes(start), end=_bytes(end), limit=limit, prefix=prefix, delimiter=delimiter,
+                                 keys_only=keys_only, consistency=self._consistency(stale))
         return self.call("phalanx.v1.KVService/Scan", request, kv.ScanResponse, **options)
 
     def scan_all(self, start="", **options):
