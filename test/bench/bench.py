@@ -16,6 +16,7 @@ import beside_etcd
 import cores
 import distant_clients
 import du_growth
+import folder_time
 import footprint
 import go_client
 import growth
@@ -130,6 +131,8 @@ def main():
                               many_keys=number("BENCH_MANY_KEYS", 1000000))
         if "footprint" in parts or "du" in parts:
             du_growth.measure(programs, results, keys=number("BENCH_MANY_KEYS", 1000000))
+        if "footprint" in parts or "folders" in parts:
+            folder_time.measure(programs, results, keys=number("BENCH_MANY_KEYS", 1000000))
         if "bulk" in parts or "mirror" in parts:
             mirror_cost.measure(programs, results)
         if "bulk" in parts or "undo" in parts:

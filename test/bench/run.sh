@@ -31,10 +31,11 @@
 #   kubernetes-table   one run of the main phases of the part kubernetes. Only when asked for
 #   consensus    the engine alone
 #   throughput   one node: operations a second, latency
-#   footprint    one node: memory, bytes written, starts; includes du
+#   footprint    one node: memory, bytes written, starts; includes du and folders
 #   undo         one node: `phalanx undo` of 100,000 keys beside their import; also part of bulk
 #   mirror       one node: CPU time of `phalanx mirror` per change, and `push -wait` with 200 mirrors; also part of bulk
 #   du           one node: CPU time of `phalanx du` with BENCH_MANY_KEYS keys, and with a tenth of them
+#   folders      one node: time to list 100 subfolders with BENCH_MANY_KEYS keys below them, and with 100
 #   cluster      clusters: operations a second with so many in flight; latency at equal rates, of
 #                calls that come at given moments whatever the answers do; memory, bytes written,
 #                starts and restarts; a picture
