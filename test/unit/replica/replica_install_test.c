@@ -335,6 +335,27 @@ static void tells_the_members_of_the_new_state(void **state) {
     gone(w, &snapshot);
 }
 
+/* A snapshot may replace a state that had diverged. Its old hashes would still differ from those of
+ * the other members. */
+static void keeps_no_hash_of_the_replaced_state(void **state) {
+    (void)state;
+    struct world *w = given_a_follower();
+    struct snapshot snapshot = given_a_snapshot(20);
+    assert_int_equal(replica_hashes(w->replica)->levels[0].index, 5);
+    offered(w, &snapshot);
+    written(w, &snapshot, false);
+    const struct node_hashes *hashes = replica_hashes(w->replica);
+    size_t count = 0;
+    for (size_t level = 0; level < NODE_HASH_LEVELS; level++) {
+        if (hashes->levels[level].index == 0)
+            continue;
+        assert_int_equal(hashes->levels[level].index, 20);
+        count++;
+    }
+    assert_int_equal(count, 1);
+    gone(w, &snapshot);
+}
+
 static void the_log_goes_on_after_it(void **state) {
     (void)state;
     struct world *w = given_a_follower();
@@ -485,6 +506,7 @@ int main(void) {
         cmocka_unit_test(is_given_back_when_the_node_stops),
         cmocka_unit_test(answers_from_the_new_state),
         cmocka_unit_test(tells_the_members_of_the_new_state),
+        cmocka_unit_test(keeps_no_hash_of_the_replaced_state),
         cmocka_unit_test(the_log_goes_on_after_it),
         cmocka_unit_test(what_follows_it_in_the_log_is_kept_and_applied),
         cmocka_unit_test(a_write_in_a_log_that_went_may_have_happened),
