@@ -243,7 +243,7 @@ static enum status read_head(const struct store_journal *journal, struct head *r
 
 enum status store__journal_read(const struct store_journal *journal, struct kv_meta *ret_meta,
                                 uint8_t **ret_body, size_t *ret_len) {
-    struct head head;
+    struct head head = {0};
     enum status status = read_head(journal, &head);
     if (status != STATUS_OK)
         return status;

@@ -107,7 +107,7 @@ static struct kv_response model_apply(struct model *model, const struct move *mo
 /* ---- Moves --------------------------------------------------------------------------------- */
 
 static const char *key_name(size_t key) {
-    static char name[8];
+    static char name[24];
     snprintf(name, sizeof name, "%zu", key * key);
     return name;
 }
