@@ -3,13 +3,15 @@
 Python 3.13 leaves a system error such as EPIPE in OpenSSL's error queue, which all connections of a
 thread share. It then raises that error again for the next connection that has to wait for data."""
 
+import _ssl
 import ctypes
 import functools
 import ssl
 
 
 def _with_empty_queue(method):
-    clear_queue = ctypes.CDLL("libcrypto.so.3").ERR_clear_error
+    # This finds the OpenSSL that Python uses. A module that is built into the interpreter has no file.
+    clear_queue = ctypes.CDLL(getattr(_ssl, "__file__", None)).ERR_clear_error
 
     @functools.wraps(method)
     def call(*arguments, **options):
