@@ -8,6 +8,8 @@
     ```sh check           settings and `phalanx-server`: it accepts them, and is not started
     ```python hello.py    is saved under that name; so are others with a name
 
+A page that links to the manual's example node gets that node first.
+
 Other blocks are not run. All commands of a page run in one shell, in a directory of their own. The
 ports 900x, 910x, 808x and 818x are replaced by free ones, and set back in what is printed."""
 
@@ -30,6 +32,9 @@ PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 PYTHON = sys.executable
 FENCE = re.compile(r"^```(\S*) ?(.*)\n((?:.*\n)*?)^```$", re.MULTILINE)
 RUNS = re.compile(r"^```(console|sh (run|server|check))", re.MULTILINE)
+
+INDEX = ROOT / "docs/README.md"
+EXAMPLE_NODE = "](README.md#the-example-node)"
 
 # All but the last digit of the ports that the pages use.
 TENS = ("900", "910", "808", "818")
@@ -55,7 +60,8 @@ def blocks(page):
 
 
 def has_commands(page):
-    return RUNS.search(page.read_text())
+    """The index only starts the example node, for the other pages."""
+    return page != INDEX and RUNS.search(page.read_text())
 
 
 def matches(wanted, got):
@@ -136,6 +142,8 @@ class Session:
 
     def run(self, page):
         """All blocks of a page."""
+        if EXAMPLE_NODE in page.read_text():
+            self.run(INDEX)
         for language, word, text in blocks(page):
             if language == "console" and self.is_at_hand(word):
                 self.run_console(text)
