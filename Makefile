@@ -102,13 +102,15 @@ help-all: ## list all targets
 setup: ## install what building needs, with apt or micromamba
 	scripts/setup.sh build
 
-programs: ## build only the server and the CLI, which is much quicker
+configure:
 	@[ -x build/bin/phalanx ] || echo "make: the first time this fetches 9 MB of sources and" \
 	  "compiles for two to five minutes"
 	@mkdir -p build
 	@scripts/setup.sh build
 	@third_party/fetch.sh
 	@cmake --preset release >build/configure.log 2>&1 || { cat build/configure.log; exit 1; }
+
+programs: configure ## build only the server and the CLI, which is much quicker
 	cmake --build --preset release --target phalanx-server phalanx
 
 install: programs ## install programs, manual pages, completions and systemd unit below prefix=
@@ -139,8 +141,9 @@ integration: build ## run the integration tests; AREA=backup selects one of test
 	scripts/setup.sh suite
 	scripts/test.sh -L integration $(if $(AREA),-L '^$(AREA)$$')
 
-flakes: planted ## repeat the changed tests beside busy processes, and print their failure rates; TESTS= and RUNS= select
-	scripts/flakes.py --setup $(if $(RUNS),--runs $(RUNS)) $(foreach test,$(TESTS),'$(test)')
+flakes: configure ## repeat the changed cases beside busy processes, and print their failure rates; SINCE=, TESTS= and RUNS= select
+	scripts/setup.sh quick
+	scripts/flakes.py --setup $(if $(RUNS),--runs $(RUNS)) $(if $(SINCE),--since '$(SINCE)') $(foreach test,$(TESTS),'$(test)')
 
 lint: build ## run the linters and the type checker on files added after 2.1.0
 	scripts/setup.sh lint
@@ -391,6 +394,10 @@ file-systems: programs ## run the full-disk, crash, defragmentation and restore 
 	scripts/setup.sh test
 	cmake --build --preset release --target phalanx-history phalanx-load
 	test/hosts/run.sh file_systems
+
+debian-testing: ## run make check and make test in Debian testing, from debootstrap; needs root
+	scripts/setup.sh debootstrap
+	test/hosts/debian_testing.sh
 
 # `life` is one long case that mostly waits, so the other scripts run beside it.
 systemd: programs ## run the Debian package, its upgrade and the runbooks under systemd; needs root

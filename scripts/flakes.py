@@ -1,15 +1,15 @@
 #!/usr/bin/python3
-"""Repeats tests beside busy processes, and prints how often each one failed.
+"""Repeats test cases beside busy processes, and prints how often each one failed.
 
-A TEST is a regular expression for ctest's names, such as cli_undo_test or quick/, or the word
-make-test for all tests of `make test`. The default is the tests that changed since the last release.
+The default is the cases whose own source differs from the upstream branch. A C test program counts as one case.
+A TEST is a regular expression for ctest's names, such as cli_undo_test or quick/; the name of a case, alone or
+as TEST:CASE; or the word make-test for all tests of `make test`.
 The output of each failed run stays in build/flakes.
 """
 
 import argparse
 import collections
 import contextlib
-import json
 import os
 import re
 import shutil
@@ -19,57 +19,41 @@ from collections.abc import Iterator
 from pathlib import Path
 from xml.etree import ElementTree
 
-ROOT = Path(__file__).resolve().parents[1]
-LOGS = ROOT / "build/flakes"
+sys.dont_write_bytecode = True
+
+from flakes_selection import ROOT, Selection, Test, all_tests, select_changed, select_named  # noqa: E402
+
+BUILD = ROOT / "build"
+LOGS = BUILD / "flakes"
 OUTPUT_BYTES_MAX = 10_000_000
 
-
-def output_of(*command: str) -> str:
-    done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
-    if done.returncode != 0:
-        sys.exit(f"flakes: {' '.join(command)} failed")
-    return done.stdout
+# Real-process tests start these programs.
+PROGRAMS = {"phalanx-server", "phalanx", "phalanx-history", "phalanx-load", "phalanx-mesh"}
 
 
-def changed_tests() -> list[str]:
-    """A release is the commit before the one that raises the version."""
-    version = re.findall(r"phalanx VERSION \S+ ", (ROOT / "CMakeLists.txt").read_text())[0]
-    raised = output_of("git", "log", "--format=%H", f"-S{version}", "--", "CMakeLists.txt").split()
-    release = f"{raised[-1]}^" if raised else "HEAD"
-    if raised and not output_of("git", "rev-parse", f"{release}@"):  # it has no parent
-        sys.exit("flakes: this clone lacks the last release; run `git fetch --unshallow`, or select tests with TESTS=")
-    files = output_of("git", "diff", "--name-only", release, "--", "test").splitlines()
-    files += output_of("git", "ls-files", "--others", "--exclude-standard", "test").splitlines()
-    changed = {f"{Path(file).parts[1]}/{Path(file).stem}" for file in files}
-    return [f"^{name}$" for name in all_tests() if name in changed]
-
-
-def all_tests() -> list[str]:
-    listing = json.loads(output_of("ctest", "--test-dir", "build", "--show-only=json-v1"))
-    return [test["name"] for test in listing["tests"]]
-
-
-def selection_of(patterns: list[str]) -> list[str]:
-    """The arguments for scripts/test.sh."""
-    if patterns == ["make-test"]:
-        return ["quick"]
-    names = all_tests()
-    for pattern in patterns:
-        try:
-            expression = re.compile(pattern)
-        except re.error as error:
-            sys.exit(f"flakes: {pattern} is not a regular expression: {error}")
-        if not any(map(expression.search, names)):
-            sys.exit(f"flakes: no test matches {pattern}; `ctest --test-dir build -N` lists them")
-    return ["-R", "|".join(patterns)]
-
-
-def install_packages(patterns: list[str]) -> None:
-    """The whole suite's packages need root, so tests of `make test` must do without them."""
-    names = [name for name in all_tests() if any(re.search(pattern, name) for pattern in patterns)]
-    needs_suite = any(name.startswith(("integration/", "stress/", "model/", "mounts/")) for name in names)
-    if status := subprocess.call(["scripts/setup.sh", "suite" if needs_suite else "quick"]):
+def run(*command: str) -> None:
+    if status := subprocess.call(command):
         sys.exit(status)
+
+
+def targets_of(test: Test) -> set[str]:
+    """Ninja also takes a program's path for a target."""
+    if "planted" in test.labels:
+        return {"all", "planted"}
+    if test.name == "docs/engine_example":  # ctest does not show its command before the build
+        return {"engine-example"}
+    if any(word.endswith(".py") for word in test.command):
+        return PROGRAMS | {"manual"} if test.name.endswith("/package_test") else PROGRAMS
+    paths = [Path(word).resolve() for word in test.command if os.path.isabs(word)]
+    return {str(path.relative_to(BUILD)) for path in paths if BUILD in path.parents}
+
+
+def prepare(selection: Selection) -> None:
+    """The whole suite's packages need root, so tests of `make test` must do without them."""
+    if any({"integration", "stress", "model", "mounts"}.intersection(test.labels) for test in selection):
+        run("scripts/setup.sh", "suite")
+    if targets := sorted({target for test in selection for target in targets_of(test)}):
+        run("cmake", "--build", "build", "--target", *targets)
 
 
 @contextlib.contextmanager
@@ -85,24 +69,55 @@ def busy_processes(count: int) -> Iterator[None]:
             process.wait()
 
 
-def run_once(selection: list[str], number: int) -> dict[str, str]:
-    """Returns each test's outcome: passed, skipped or failed."""
+def units_of(test: Test, cases: list[str]) -> list[str]:
+    """The names under which the results appear, and which TESTS= accepts."""
+    return [f"{test.name}:{case}" for case in cases] or [test.name]
+
+
+def outcomes_of_cases(cases: list[str], output: str, outcome_of_script: str) -> list[str]:
+    """A case has no line of its own if its script ended early, or if it passed under unittest."""
+    meanings = {"ok": "passed", "not applicable": "skipped", "skipped": "skipped",
+                "FAILED": "failed", "FAIL:": "failed", "ERROR:": "failed"}
+    reported = {name: meanings[word] for word, name in re.findall(rf"(?m)^({'|'.join(meanings)}) (\w+)", output)}
+    has_unittest_finished = re.search(r"(?m)^Ran \d+ tests? in ", output)
+    default = "passed" if has_unittest_finished else outcome_of_script
+    outcomes = [reported.get(case.rpartition(".")[2], default) for case in cases]
+    is_unexplained = outcome_of_script == "failed" and "failed" not in outcomes
+    return ["failed"] * len(cases) if is_unexplained else outcomes
+
+
+def run_ctest(selection: Selection) -> dict[str, ElementTree.Element]:
+    """Returns the report of each test by its name."""
     report = LOGS / "report.xml"
     report.unlink(missing_ok=True)
-    done = subprocess.run(["scripts/test.sh", *selection, "--output-junit", str(report),
-                           "--test-output-size-failed", str(OUTPUT_BYTES_MAX)],
+    cases = " ".join(f"{test.name}:{case}" for test, cases in selection.items() for case in cases)
+    # ctest limits the length of a regular expression, so the tests are selected by number.
+    numbers = [str(test.number) for test in selection]
+    done = subprocess.run(["scripts/test.sh", "--tests-information", ",".join(["0,0,0", *numbers]),
+                           "--output-junit", str(report), "--test-output-size-failed", str(OUTPUT_BYTES_MAX),
+                           "--test-output-size-passed", str(OUTPUT_BYTES_MAX)],
+                          env=os.environ | {"TEST_CASES": cases},
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace", check=False)
     if not report.exists():
         sys.exit(f"{done.stdout}flakes: ctest wrote no report")
-    outcomes = {}
-    for case in ElementTree.parse(report).iter("testcase"):
-        name = case.attrib["name"]
-        is_skipped = case.find("skipped[@message='SKIP_RETURN_CODE=77']") is not None
-        outcomes[name] = "passed" if case.get("status") == "run" else "skipped" if is_skipped else "failed"
-        if outcomes[name] == "failed":
-            log = LOGS / f"{name.replace('/', '-')}.{number}.log"
-            log.write_text(case.findtext("system-out", ""))
-            print(f"run {number}: {name} failed; see {log.relative_to(ROOT)}", flush=True)
+    return {result.attrib["name"]: result for result in ElementTree.parse(report).iter("testcase")}
+
+
+def run_once(selection: Selection, number: int) -> dict[str, str]:
+    """Returns each unit's outcome: passed, skipped or failed."""
+    results = run_ctest(selection)
+    outcomes: dict[str, str] = {}
+    for test, cases in selection.items():
+        result = results[test.name]
+        output = result.findtext("system-out", "")
+        is_skipped = result.find("skipped[@message='SKIP_RETURN_CODE=77']") is not None
+        outcome = "passed" if result.get("status") == "run" else "skipped" if is_skipped else "failed"
+        found = outcomes_of_cases(cases, output, outcome) or [outcome]
+        outcomes |= dict(zip(units_of(test, cases), found, strict=True))
+        if "failed" in found:
+            log = LOGS / f"{test.name.replace('/', '-')}.{number}.log"
+            log.write_text(output)
+            print(f"run {number}: {test.name} failed; see {log.relative_to(ROOT)}", flush=True)
     return outcomes
 
 
@@ -115,23 +130,36 @@ def print_rates(counts: dict[str, collections.Counter[str]], runs: int) -> None:
             print(f"       reproduce: make flakes TESTS={name} RUNS={max(runs, 20)}")
 
 
-def main() -> int:
+def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("tests", nargs="*", metavar="TEST")
-    parser.add_argument("--runs", type=int, default=10, help="how often each test runs (10)")
+    parser.add_argument("--since", metavar="COMMIT", help="compare with this commit instead of the upstream branch")
+    parser.add_argument("--runs", type=int, default=10, help="how often each case runs (10)")
     parser.add_argument("--busy", type=int, default=2, help="busy processes for each core (2)")
-    parser.add_argument("--setup", action="store_true", help="first install the packages that these tests need")
+    parser.add_argument("--list", action="store_true", help="only print the selected cases")
+    parser.add_argument("--setup", action="store_true", help="first install and build what these cases need")
     options = parser.parse_args()
     if options.runs < 1:
         parser.error("the number of runs must be at least 1")
+    if options.tests and options.since:
+        parser.error("select either by name (TESTS=) or by change (SINCE=)")
+    return options
+
+
+def main() -> int:
+    options = parse_options()
     os.chdir(ROOT)
-    patterns = options.tests or changed_tests()
-    if not patterns:
-        print("flakes: no test has changed since the last release; TESTS= selects others")
+    tests = all_tests()
+    selection = select_named(tests, options.tests) if options.tests else select_changed(tests, options.since)
+    if not selection:
+        print("flakes: no case has changed. After a change to a helper, select its cases with TESTS=")
         return 0
-    selection = selection_of(patterns)
+    for test, cases in selection.items():
+        print(*(f"  {unit}" for unit in units_of(test, cases)), sep="\n", flush=True)
+    if options.list:
+        return 0
     if options.setup:
-        install_packages(patterns)
+        prepare(selection)
     shutil.rmtree(LOGS, ignore_errors=True)
     LOGS.mkdir()
     counts: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)

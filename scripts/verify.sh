@@ -50,6 +50,7 @@ mesh-all             weekly   make mesh
 backup-faults-all    weekly   make backup-faults
 volumes-all          weekly   make volumes
 file-systems-all     weekly   make file-systems
+debian-testing       weekly   make debian-testing
 arm64                weekly   make arm64 TESTS='/(record|command|memtable|lmdb_sums|etcd_file|rpc_codec)'
 etcd-e2e             weekly   make etcd-e2e
 kubeadm              weekly   make kubeadm

@@ -10,9 +10,9 @@ from support import expect, main, test
 from support.story import ROOT, require
 
 # Every other target needs a row in scripts/verify.sh, unless a workflow or .ci/run calls it.
-NOT_CHECKS = {"run", "run-native", "cluster", "help", "help-all", "setup", "programs", "build", "planted", "install",
-              "package", "archive", "dist", "clean", "format", "board", "alerts", "metrics-page", "release-programs",
-              "heap-sweep", "flakes"}
+NOT_CHECKS = {"run", "run-native", "cluster", "help", "help-all", "setup", "configure", "programs", "build", "planted",
+              "install", "package", "archive", "dist", "clean", "format", "board", "alerts", "metrics-page",
+              "release-programs", "heap-sweep", "flakes"}
 PARTS_OF_TIERS = {"test-native", "test-all-native", "integration", "verify-all"}
 
 REAL_TOOLS = ["awk", "bash", "cat", "cp", "cut", "dirname", "echo", "git", "grep", "mkdir", "sed", "sh", "sha256sum",

@@ -2,6 +2,11 @@
 # Runs a test, and appends its CPU time and its duration in seconds to the file TEST_TIMES, if that is set.
 #
 #   timed.sh NAME COMMAND...
+#
+# ctest cannot pass arguments to a test, so `make flakes` selects its cases with words NAME:CASE in TEST_CASES.
+for selected in ${TEST_CASES:-}; do
+    [ "${selected%%:*}" != "$1" ] || set -- "$@" "${selected#*:}"
+done
 [ -n "${TEST_TIMES:-}" ] || exec "${@:2}"
 exec 3>&1 4>&2
 TIMEFORMAT='%U %S %R'

@@ -2,6 +2,8 @@
 
 import collections
 import importlib.util
+import inspect
+import json
 import os
 import pathlib
 import random
@@ -340,6 +342,16 @@ def _run_and_record(function, seed):
     return outcome
 
 
+def _print_list():
+    """For `make flakes`: the first lines of the functions that define each test. A generated test also consists of the
+    function that it wraps."""
+    def lines(function):
+        parts = [function, *inspect.getclosurevars(function).nonlocals.values()]
+        return [part.__code__.co_firstlineno for part in parts
+                if inspect.isfunction(part) and os.path.samefile(part.__code__.co_filename, sys.argv[0])]
+    print(json.dumps({function.__name__: lines(function) for function in _tests}))
+
+
 def _choose(names):
     everything = list(dict.fromkeys(_tests + _memory_tests))
     if unknown := set(names) - {function.__name__ for function in everything}:
@@ -352,6 +364,9 @@ def _choose(names):
 
 
 def main():
+    if "PHALANX_LIST" in os.environ:
+        _print_list()
+        return
     seed = os.environ.get("PHALANX_SEED") or str(random.SystemRandom().randrange(10**9))
     for binary in (SERVER, CLI):
         if not os.path.exists(binary):
