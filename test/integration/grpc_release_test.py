@@ -8,7 +8,7 @@ import socket
 import struct
 import time
 
-from support import bulk, expect, http2, main, test
+from support import bulk, expect, http2, main, memory_test, test
 from support.cluster import STEADY
 from support.neighborhood import anonymous_mb
 from support.proto import etcd_kv
@@ -46,7 +46,7 @@ def a_node_whose_connections_grpc_drops_ends_instead_of_reporting_ready(story):
     expect("gRPC does not serve the connections" in server.log(), server.log())
 
 
-@test
+@memory_test
 def idle_connections_do_not_keep_the_read_buffers_of_large_requests(story):
     """The requests are reads, so that only gRPC holds memory afterwards."""
     for experiments in ({}, {"GRPC_EXPERIMENTS": ""}):
