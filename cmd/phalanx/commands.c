@@ -208,9 +208,10 @@ const struct cli_command cli_commands[] = {
     {"lease list", "", NULL, "list all leases", NULL, 0, 0, FLAGS(ASKING), cli_run_lease_list},
     {"lease show", "ID", NULL, "print the remaining TTL of a lease, and its keys", NULL, 1, 1,
      FLAGS(ASKING, ENCODINGS), cli_run_lease_show},
-    {"compact", "REVISION", NULL, "discard the history before a revision",
-     "Reads and watches of older revisions then fail. The servers also compact automatically.", 1,
-     1, FLAGS(ASKING), cli_run_compact},
+    {"compact", "REVISION|now", NULL, "discard the history before a revision",
+     "Reads and watches of older revisions then fail. `now` keeps only the current values. The\n"
+     "servers also compact automatically.",
+     1, 1, FLAGS(ASKING), cli_run_compact},
     {"defrag", "[NODE...]", NULL, "return the space that compaction has freed to the disk",
      "Defragments the named members, or all, one at a time and the leader first. Reads and writes\n"
      "continue. Each member is called directly, at -addr or at the address that it advertises.\n"

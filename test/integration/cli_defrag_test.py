@@ -87,5 +87,16 @@ def needs_the_role_root(story):
     expect(copies(server) == 1)
 
 
+@test
+def compact_now_discards_all_history_and_may_be_repeated(story):
+    sh = Shell(story.server().start().address)
+    old, newest = (sh.json("put", "key", value, "-timeout", "60s")["revision"] for value in ("old", "new"))
+    for _ in range(2):
+        expect(sh.json("compact", "now", "-timeout", "60s") == {"compact_revision": newest})
+    sh.fails(1, "get", "key", "-rev", str(old), says=["compacted"])
+    sh.fails(1, "compact", str(newest), says=["compacted"])
+    expect(sh.ok("get", "key") == b"new")
+
+
 if __name__ == "__main__":
     main()
