@@ -7,8 +7,10 @@ import concurrent.futures
 import grpc
 from support import bulk, expect, main, test
 from support.examples import Program, Watcher, Writer, examples
+from support.keyed import launch
 from support.proto import kv
 from support.story import wait_until
+from support.tls import Authority
 
 CODE = grpc.StatusCode
 
@@ -131,6 +133,18 @@ def the_commands_in_the_headers_work_without_tls(story):
         printed = example.run(example.write_command, PHALANX_ADDR=server.address.replace("127.0.0.1", "localhost"))
         expect(printed == f"revision {2 * count}\nrevision {2 * count + 1}\n", example.language, printed)
         expect(server.get("app/visits").value == b"%d" % count and server.get("app/color").value == b"blue")
+
+
+@test
+def the_tls_name_of_another_ca_comes_from_the_environment(story):
+    authority = Authority(story.directory, "company")
+    server = launch(story.server(**authority.issue("node", "DNS:kv.example.com").settings()))
+    client = authority.issue("app")
+    environment = {"PHALANX_ADDR": server.address, "PHALANX_TLS_NAME": "kv.example.com", "PHALANX_TLS_CA": client.ca,
+                   "PHALANX_TLS_CERT": client.cert, "PHALANX_TLS_KEY": client.key}
+    for count, example in enumerate(examples().values(), 1):
+        printed = example.run(example.write_command, **environment)
+        expect(printed == f"revision {2 * count}\nrevision {2 * count + 1}\n", example.language, printed)
 
 
 @test

@@ -8,6 +8,7 @@
 //
 // The first command installs protoc's plugins, so Go's bin folder must be in PATH. PHALANX_ADDR lists
 // the nodes. PHALANX_TLS_CA, PHALANX_TLS_CERT and PHALANX_TLS_KEY name the files for mutual TLS.
+// With your own CA, set PHALANX_TLS_NAME to a name in every node's certificate.
 package main
 
 import (
@@ -59,10 +60,8 @@ func transportCredentials() (credentials.TransportCredentials, error) {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
-	// Every node's certificate has this name.
-	return credentials.NewTLS(&tls.Config{
-		ServerName: "phalanx.internal", RootCAs: roots, Certificates: []tls.Certificate{own},
-	}), nil
+	name := cmp.Or(os.Getenv("PHALANX_TLS_NAME"), "phalanx.internal")
+	return credentials.NewTLS(&tls.Config{ServerName: name, RootCAs: roots, Certificates: []tls.Certificate{own}}), nil
 }
 
 func connect(address string) (*grpc.ClientConn, error) {

@@ -6,6 +6,7 @@
 //
 // It loads proto/phalanx/v1/kv.proto from beside this file. PHALANX_ADDR lists the nodes.
 // PHALANX_TLS_CA, PHALANX_TLS_CERT and PHALANX_TLS_KEY name the files for mutual TLS.
+// With your own CA, set PHALANX_TLS_NAME to a name in every node's certificate.
 const { randomBytes } = require('node:crypto');
 const { readFileSync } = require('node:fs');
 const { createInterface } = require('node:readline');
@@ -33,8 +34,7 @@ const { KVService } = grpc.loadPackageDefinition(loader.loadSync('phalanx/v1/kv.
 function connect(address) {
   if (!process.env.PHALANX_TLS_CA) return new KVService(address, grpc.credentials.createInsecure(), OPTIONS);
   const files = ['CA', 'KEY', 'CERT'].map((name) => readFileSync(process.env[`PHALANX_TLS_${name}`]));
-  // Every node's certificate has this name.
-  const options = { ...OPTIONS, 'grpc.ssl_target_name_override': 'phalanx.internal' };
+  const options = { ...OPTIONS, 'grpc.ssl_target_name_override': process.env.PHALANX_TLS_NAME || 'phalanx.internal' };
   return new KVService(address, grpc.credentials.createSsl(...files), options);
 }
 

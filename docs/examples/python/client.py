@@ -5,7 +5,8 @@
     python3 client.py watch app/
 
 It needs grpcio and protobuf. PHALANX_ADDR lists the nodes. PHALANX_TLS_CA, PHALANX_TLS_CERT and
-PHALANX_TLS_KEY name the files for mutual TLS.
+PHALANX_TLS_KEY name the files for mutual TLS. With your own CA, set PHALANX_TLS_NAME to a name in
+every node's certificate.
 """
 
 import itertools
@@ -39,7 +40,7 @@ OPTIONS = [
     ("grpc.min_reconnect_backoff_ms", 5_000),  # despite its name, the timeout for connecting
     ("grpc.max_receive_message_length", -1),  # a large delete is one watch response
     ("grpc.use_local_subchannel_pool", 1),  # a new channel makes a new connection
-    ("grpc.ssl_target_name_override", "phalanx.internal"),  # every node's certificate has this name
+    ("grpc.ssl_target_name_override", os.environ.get("PHALANX_TLS_NAME") or "phalanx.internal"),
 ]
 
 Response = TypeVar("Response", bound=Message)
