@@ -19,6 +19,7 @@ from systemd_page import (
     installed_hosts,
     on_all,
     printed,
+    printed_rollback,
     start,
     start_bucket,
     stopped,
@@ -86,12 +87,12 @@ class Life:
         start([host])
         self.hosts.append(host)
 
-    def change_version(self, folder, command):
+    def change_version(self, folder, command_for):
         version = self.first.run(f"dpkg-deb --field {folder}/*.deb Version").strip()
         expect(version not in self.hosts[1].run("phalanx members"))
         for host in self.hosts:
             settings = host.run(f"cat {SETTINGS}")
-            host.run(f"cd {folder}; {command}")
+            host.run(f"cd {folder}; {command_for(host)}")
             expect(host.run(f"cat {SETTINGS}") == settings)
         wait_until(lambda: self.first.run("phalanx members").count(version) >= 3, 30, f"{version} on all members")
 
@@ -116,12 +117,12 @@ def restart(life):
 
 def upgrade(life):
     expect("all valid" in life.first.run(printed("Check the backup")))
-    life.change_version("current", printed("Upgrade"))
+    life.change_version("current", lambda _host: printed("Upgrade"))
 
 
 def roll_back_with_a_node_down(life):
     life.first.run("systemctl stop phalanx; chown -R root: /var/lib/phalanx/log")  # as a copy by root leaves it
-    life.change_version("previous", printed("Roll back"))
+    life.change_version("previous", lambda host: printed_rollback(host, life.hosts))
 
 
 def use(life):

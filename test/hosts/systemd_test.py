@@ -4,7 +4,7 @@ import re
 
 import manual
 from support import expect, main, test
-from support.story import wait_until
+from support.story import ROOT, wait_until
 from systemd_page import (
     INSTALL,
     SETTINGS,
@@ -27,7 +27,6 @@ CHANGE_PEERS = "Change hosts with PEERS"
 APPLICATION = "Give an application access"
 KEYS_IN_FILES = "Keep the keys in files"
 ROTATE = "Rotate a key"
-ROTATION_FILE = "/etc/phalanx/rotation"
 
 
 def install(hosts):
@@ -183,23 +182,27 @@ def key_of(host, name):
     return host.run(f"grep -Po '^{name}=\\K.*' {SETTINGS}").strip()
 
 
-def begin_rotation(hosts, name):
-    recipe = printed(ROTATE).replace("CLUSTER_KEY", name)
-    hosts[0].run(recipe)
-    expect(hosts[0].run(f"stat -c %a {ROTATION_FILE}") == "600\n")
-    expect("cannot overwrite" in hosts[0].run(f"! ({recipe}) 2>&1"))
-    copy(hosts[0], ROTATION_FILE, hosts[1:])
+class Rotation:
+    """The keys of one setting at each step of the manual's table."""
 
+    def __init__(self, host, name, old=None):
+        self.name, self.old, self.new = name, old or key_of(host, name), host.run("phalanx keygen").strip()
 
-def rotation_step(number):
-    """Another block stands before each step."""
-    return printed(ROTATE, 2 * number - 1)
+    def keys(self, step):
+        listed = re.search(rf"(?m)^\| {step}\. .* \| `([A-Z,]+)` \|$", (ROOT / "docs/operate.md").read_text())[1]
+        return listed.replace("OLD", self.old).replace("NEW", self.new)
 
+    def edit(self, step):
+        return f"sed -i '/^{self.name}=/c {self.name}={self.keys(step)}' {SETTINGS}; "
 
-def take_step(hosts, number):
-    on_all(hosts, rotation_step(number))
-    on_all(hosts, printed("Rolling restart"))
-    expect_voters(hosts)
+    def take_step(self, hosts, step):
+        on_all(hosts, self.edit(step))
+        on_all(hosts, printed("Rolling restart"))
+        expect_voters(hosts)
+
+    def pasted_into(self, command):
+        keys = re.search(r"Paste ([A-Z,]+)", command)[1].replace("OLD", self.old).replace("NEW", self.new)
+        return f"echo {keys} | {{ {command.strip()}; }}"
 
 
 def outlast_the_retention(hosts, verify):
@@ -215,32 +218,42 @@ def outlast_the_retention(hosts, verify):
 def the_installed_cluster_rotates_its_cluster_key(story):
     first, *_ = hosts = configured_hosts(story)
     install(hosts)
-    old, put_as_shop = key_of(first, "CLUSTER_KEY"), printed(APPLICATION, 2)
+    rotation, put_as_shop = Rotation(first, "CLUSTER_KEY"), printed(APPLICATION, 2)
     first.run(printed(APPLICATION) + put_as_shop)
-    first.run(f"! ({rotation_step(1)})")
-    expect(key_of(first, "CLUSTER_KEY") == old, "a step without the file changed the key")
-    begin_rotation(hosts, "CLUSTER_KEY")
-    take_step(hosts, 1)
-    first.run(printed(ROTATE, 2))
-    for number in 2, 3:
+    rotation.take_step(hosts, 1)
+    first.run(rotation.pasted_into(printed(ROTATE)))
+    for step in 2, 3:
         first.run(put_as_shop)
-        wait_for_advice(first, f"step {number} is safe")
-        take_step(hosts, number)
+        wait_for_advice(first, f"step {step} is safe")
+        rotation.take_step(hosts, step)
     first.run(put_as_shop)
     expect_data(hosts)
-    on_all(hosts, f"! PHALANX_CLUSTER_KEY={old} phalanx get color -timeout 1s")
+    on_all(hosts, f"! PHALANX_CLUSTER_KEY={rotation.old} phalanx get color -timeout 1s")
+
+
+@test
+def the_installed_cluster_gets_new_addresses_and_replaces_a_lost_key(story):
+    first, *_ = hosts = configured_hosts(story)
+    install(hosts)
+    for host in hosts:
+        old, host.address = host.address, host.address.replace("10.0.0.", "10.0.1.")
+        host.run(f"ip address delete {old}/24 dev eth0; ip address add {host.address}/24 dev eth0")
+    on_all(hosts, printed("Change all addresses"))
+    on_all(hosts, "phalanx put color blue -timeout 60s")
+    on_all(hosts, Rotation(first, "CLUSTER_KEY").edit(3) + "systemctl restart --no-block phalanx")
+    on_all(hosts, "phalanx put color blue -timeout 60s")
+    expect_data(hosts)
 
 
 @test
 def the_installed_cluster_rotates_its_backup_key(story):
     hosts = hosts_with_a_backup(story)
-    old = key_of(hosts[0], "BACKUP_KEY")
-    begin_rotation(hosts, "BACKUP_KEY")
-    take_step(hosts, 1)
-    take_step(hosts, 2)
-    outlast_the_retention(hosts, printed(ROTATE, 4))
-    take_step(hosts, 3)
-    expect(all(old not in key_of(host, "BACKUP_KEY") for host in hosts))
+    rotation = Rotation(hosts[0], "BACKUP_KEY")
+    rotation.take_step(hosts, 1)
+    rotation.take_step(hosts, 2)
+    outlast_the_retention(hosts, rotation.pasted_into(printed(ROTATE, 1)))
+    rotation.take_step(hosts, 3)
+    expect(all(rotation.old not in key_of(host, "BACKUP_KEY") for host in hosts))
     restore(hosts)
     expect_data(hosts)
 
@@ -249,11 +262,9 @@ def the_installed_cluster_rotates_its_backup_key(story):
 def the_installed_cluster_replaces_the_keys_of_a_compromised_host(story):
     first, second, lost = hosts_with_a_backup(story)
     kept = [first, second]
-    begin_rotation(kept, "CLUSTER_KEY")
-    on_all(kept, rotation_step(3) + "systemctl restart phalanx")
+    on_all(kept, Rotation(first, "CLUSTER_KEY").edit(3) + "systemctl restart phalanx")
     first.run("phalanx put color blue -timeout 60s; " + manual.blocks("After a compromise", "users")[1])
-    begin_rotation(kept, "BACKUP_KEY")
-    on_all(kept, rotation_step(2) + "systemctl restart phalanx")
+    on_all(kept, Rotation(first, "BACKUP_KEY").edit(2) + "systemctl restart phalanx")
     expect("all valid" in first.run("phalanx put secret later -timeout 60s; " + printed("Check the backup")))
     lost.run(f"! phalanx get secret -addr {first.address}:9000 -timeout 1s")
     expect("wrong key" in lost.run(f"! phalanx backup verify {BUCKET_URL} 2>&1"))
@@ -269,27 +280,21 @@ def keys_in_files_go_to_new_hosts_and_rotate(story):
     on_all(others, printed(KEYS_IN_FILES))
     install(hosts)
     first.run(printed("Check the backup"))
-    expect("has no CLUSTER_KEY" in first.run(f"! ({printed(ROTATE)}) 2>&1"))
 
-    def distribute(file, name, message):
+    def take_step(rotation, step, message):
         for host in hosts:
             count = host.log(everything=True).count(message)
-            host.run(f"cp {file} /etc/phalanx/{name}")
+            host.run(f"cat >keys; cp keys /etc/phalanx/{rotation.name}", rotation.keys(step).replace(",", "\n") + "\n")
             wait_until(lambda host=host, count=count: host.log(everything=True).count(message) > count, 60, message)
 
-    trust, issue, sign, refuse = manual.blocks("Rotate the key", "tls", "sh(?: run)?")
-    for step in "cp /etc/phalanx/CLUSTER_KEY cluster.key; " + trust, issue + sign, refuse:
-        first.run(step)
-        distribute("cluster.key", "CLUSTER_KEY", "key files reloaded")
-
-    beginning, finish = manual.blocks("Rotate the key", "backup")
-    generate, *steps = beginning.splitlines()
-    first.run("cp /etc/phalanx/BACKUP_KEY backup.key; " + generate)
-    for step in steps:
-        first.run(step)
-        distribute("backup.key", "BACKUP_KEY", "loaded BACKUP_KEY_FILE")
-    outlast_the_retention(hosts, finish)
-    distribute("backup.key", "BACKUP_KEY", "loaded BACKUP_KEY_FILE")
+    cluster_key, backup_key = (Rotation(first, name, first.run(f"cat /etc/phalanx/{name}").strip())
+                               for name in ("CLUSTER_KEY", "BACKUP_KEY"))
+    for step in 1, 2, 3:
+        take_step(cluster_key, step, "key files reloaded")
+    for step in 1, 2:
+        take_step(backup_key, step, "loaded BACKUP_KEY_FILE")
+    outlast_the_retention(hosts, backup_key.pasted_into(printed(ROTATE, 1)))
+    take_step(backup_key, 3, "loaded BACKUP_KEY_FILE")
     expect_data(hosts)
 
 
