@@ -98,6 +98,15 @@ void rpc_client_etcd(struct rpc_client *client, const struct kv_request *request
                      const struct kv_txn *txn, uint64_t timeout_ms,
                      struct kv_response *ret_response, struct rpc_outcome *ret_outcome);
 
+/* Sends all requests at once, none of which is a KV_TXN, and waits until each has ended. The sink
+ * gets each outcome, in any order, with the index of its request. The response is borrowed for the
+ * call, and is zero unless the outcome is RPC_OK. Otherwise as rpc_client_etcd(). */
+typedef void rpc_response_sink(void *context, size_t index, const struct kv_response *response,
+                               const struct rpc_outcome *outcome);
+void rpc_client_etcd_pipeline(struct rpc_client *client, const struct kv_request *requests,
+                              size_t count, uint64_t timeout_ms, rpc_response_sink *sink,
+                              void *context);
+
 /* KV_AUTH_CHANGE, with the password itself instead of its hash, and KV_AUTH_READ but for
  * KV_AUTH_LOGIN. As rpc_client_etcd(). */
 void rpc_client_auth(struct rpc_client *client, const struct kv_request *request,
