@@ -18,7 +18,9 @@
 
 static const char *const markers[] = {CONVERTING, SUPERSEDED, MEMBER, GIVEN_UP, REJOINING};
 
-/* Version 2.1 ignored member/ and left no marker. The lock file dates from its first start. */
+/* Version 2.1 could start in etcd's data directory without converting member/, and left no marker
+ * of that. It created the lock file at its first start. If etcd's database is no newer than that
+ * file, etcd has not run since, and the node's own data is the current one. */
 static bool was_ignored(const char *directory, const struct stat *database) {
     char path[PATH_MAX];
     struct stat lock;
@@ -32,6 +34,8 @@ static bool was_ignored(const char *directory, const struct stat *database) {
     return true;
 }
 
+/* Tells whether etcd has run since the conversion, by the size and modification time that the
+ * marker SUPERSEDED recorded for its database. */
 static enum recovery_stamp compare_stamp(const char *directory, const struct node_record *record) {
     char path[PATH_MAX], text[TEXT_BYTES_MAX];
     struct stat database;
@@ -44,7 +48,9 @@ static enum recovery_stamp compare_stamp(const char *directory, const struct nod
                                                            : RECOVERY_STAMP_NONE;
     if (sscanf(text, "%lld %lld", &bytes, &written_at_s) != 2 || bytes != database.st_size)
         return RECOVERY_STAMP_NONE;
-    bool has_log = record->etcd.id != 0; /* which is better evidence, if etcd could start */
+    /* If the record names the log that was converted, the caller compares that log instead, which
+     * is more reliable. That is needless while proxy/ exists, because etcd cannot start then. */
+    bool has_log = record->etcd.id != 0;
     if (written_at_s == database.st_mtime && (!has_log || recovery__has(directory, "proxy")))
         return RECOVERY_STAMP_SAME;
     return has_log ? RECOVERY_STAMP_NONE : RECOVERY_STAMP_SAME_SIZE;

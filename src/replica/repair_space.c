@@ -110,7 +110,8 @@ uint64_t replica__smallest_disk_bytes(const struct replica *r) {
     return live_data_fits_twice(r, own) ? least(own, peer) : peer;
 }
 
-/* The reserve can lend a small copy its space. */
+/* On a disk that is little larger than the reserve, the share of the remaining space is almost
+ * nothing. A copy may use the reserve, so the state may always take half of the reserve's size. */
 uint64_t replica__repair_limit_bytes(const struct replica *r, uint64_t disk_bytes) {
     uint64_t reserve = r->state_room.reserve_bytes;
     if (disk_bytes == 0)
@@ -125,8 +126,9 @@ uint64_t replica__copy_missing_bytes(const struct replica *r, uint64_t spare_byt
     return disk > 0 ? excess(needed + spare_bytes, disk) : 0;
 }
 
-/* No compaction reaches a member that waits for a snapshot, so only the copy can shrink, and must
- * fit beside the old state. */
+/* A member that lacks the space for a snapshot applies no entries, so a compaction cannot shrink
+ * its old state. The snapshot must fit beside that state. The member therefore reports twice the
+ * space that is left, which makes the leader compact until its own state fits there. */
 uint64_t replica__reported_disk_bytes(const struct replica *r) {
     uint64_t disk = r->repair_space.disk_bytes;
     if (r->repair_space.disks.lacks_snapshot_space)

@@ -93,9 +93,11 @@ static uint64_t stagger_ms(const struct cli_pool *pool) {
     return least(STAGGER_MS, pool->timeout_ms / 5);
 }
 
-/* From a dial that has connected until another one may take its place. Behind a load balancer,
- * renewals need several connections to find a member that serves. Their timeout is at most a third
- * or a half of the TTL, so the hurry ends with the lease. */
+/* How long a new connection is kept before another dial may replace it.
+ *
+ * A single address may be a load balancer, which can pick a partitioned member several times in a
+ * row. Lease renewals must find a working member before the lease expires, so they replace their
+ * connection sooner. They do so only for two timeouts, which is at most the lease's TTL. */
 static uint64_t replace_ms(const struct cli_pool *pool) {
     bool is_urgent = pool->use == RPC_USE_RENEWALS && !cli_pool_has_several(pool) &&
                      outage_ms(pool) < 2 * pool->timeout_ms;
