@@ -322,6 +322,7 @@ static void only_users_need_a_newer_format(void **state) {
     assert_int_equal(kv_command_format(&request), kv_format_of_version("2.1.0"));
     assert_int_equal(kv_format_of_version("2.2.0"), KV_FORMAT_2_2);
     assert_int_equal(kv_format_of_version("2.3.0"), KV_FORMAT_2_3);
+    assert_int_equal(kv_format_of_version("2.10.0"), KV_FORMAT_2_4);
     request = (struct kv_request){.operation = KV_SETTING, .key = bytes_of_text("revocations")};
     assert_int_equal(kv_command_format(&request), KV_FORMAT_2_4);
 }
