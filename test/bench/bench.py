@@ -16,7 +16,6 @@ import beside_etcd
 import cores
 import distant_clients
 import du_growth
-import folder_time
 import footprint
 import go_client
 import growth
@@ -70,7 +69,6 @@ def bulk(programs, results, keys):
 
     bulk_work.measure_fan_out(programs, results)
     bulk_work.measure_compaction(programs, results, keys, number("BENCH_VERSIONS", 1000000))
-    bulk_work.measure_revocation(programs, results, number("BENCH_LEASE_KEYS", 1500000))
 
 
 def run_script(build, name):
@@ -115,6 +113,14 @@ def main():
             run_script(build, "cities.py")
         if "bulk" in parts:
             bulk(programs, results, keys)
+        if "bulk" in parts or "revocation" in parts:
+            import bulk_work  # it needs grpcio
+
+            bulk_work.measure_revocation(programs, results, number("BENCH_LEASE_KEYS", 1500000))
+        if "steady-writes" in parts:
+            import steady_writes  # it needs grpcio
+
+            steady_writes.measure(programs, results, numbers("BENCH_RATES", "10 100 1000"))
         if "kubernetes-table" in parts:
             kubernetes_table.measure(programs, results, objects=max(numbers("BENCH_OBJECTS", "150000")))
         for part in ("ratios", "echo", "builds", "grpc-io"):
@@ -132,6 +138,8 @@ def main():
         if "footprint" in parts or "du" in parts:
             du_growth.measure(programs, results, keys=number("BENCH_MANY_KEYS", 1000000))
         if "footprint" in parts or "folders" in parts:
+            import folder_time  # it needs grpcio
+
             folder_time.measure(programs, results, keys=number("BENCH_MANY_KEYS", 1000000))
         if "bulk" in parts or "mirror" in parts:
             mirror_cost.measure(programs, results)

@@ -135,18 +135,14 @@ def take_revocation(cluster, keys):
                 "CPU time meanwhile (s)": (total(cluster, "cpu_us") - before_us) / 1e6}
 
 
-def writes_wait_s(programs, keys):
-    with clusters.phalanx(programs, 1, TIMINGS) as cluster:
-        return next(iter(take_revocation(cluster, keys).values()))
-
-
 def measure_revocation(programs, results, keys):
-    builds = {"phalanx": programs}
+    contenders = {make.__name__: (make, programs) for make in makers()}
     if "BENCH_BEFORE" in os.environ:
-        builds["before"] = Programs(pathlib.Path(os.environ["BENCH_BEFORE"]), programs.folder)
+        before = Programs(pathlib.Path(os.environ["BENCH_BEFORE"]), programs.folder)
+        contenders = {"phalanx": contenders["phalanx"], "before": (clusters.phalanx, before)}
     rows = {}
-    for name, build in builds.items():
-        with clusters.phalanx(build, 1, TIMINGS) as cluster:
+    for name, (make, build) in contenders.items():
+        with make(build, 1, TIMINGS) as cluster:
             for metric, value in take_revocation(cluster, keys).items():
                 rows.setdefault(metric, {})[name] = value
     report(results, "revocation", rows)

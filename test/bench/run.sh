@@ -25,6 +25,9 @@
 #   distant      puts of one client at a round trip of 200 ms, beside etcd; needs Go
 #   cores        CPU time per request by thread, with 1 to 8 gRPC threads
 #   bulk         watch fan-out, a compaction under load, and the revocation of a large lease
+#   revocation   only the last of those
+#   steady-writes   disk writes per put at BENCH_RATES="10 100 1000" puts/s, with compaction running, beside etcd.
+#                Needs root and 20 minutes. Only when asked for
 #   fleet        five emulated regions: the leader's CPU time under 100 idle mirrors and 50 services, relative to
 #                the previous release; needs root
 #   cities       latency from five emulated cities; needs root. Only when asked for
