@@ -143,26 +143,51 @@ static void print_whole(struct gateway__request *request, size_t len) {
     offer_text(request);
 }
 
-static void put_text(void *context, struct bytes text) {
-    gateway__buffer_put(context, text);
-}
-
 /* Clients expect each message of a stream in one chunk, so its text is collected first. */
 static struct gateway__buffer *output_of(struct gateway__request *request) {
     return request->method.answers_many ? &request->text : &request->response.body;
 }
 
+static void put_text(void *context, struct bytes text) {
+    struct gateway__request *request = context;
+    if (request->is_measuring)
+        request->response.measured_bytes += text.len;
+    else
+        gateway__buffer_put(output_of(request), text);
+}
+
+static void rewind_printer(struct gateway__request *request) {
+    struct gateway__buffer *printed = &request->printed;
+    rpc_json_printer_free(request->printer);
+    request->printer = rpc_json_printer_new(request->gateway->json, &request->method,
+                                            message_in(printed, printed->len),
+                                            (struct rpc_json_sink){request, put_text});
+}
+
 static void start_printing(struct gateway__request *request, size_t len) {
     struct bytes received = gateway__buffer_bytes(&request->call.in);
     request->printed = request->call.in;
+    request->printed.len = len;
     request->call.in = (struct gateway__buffer){0};
     gateway__buffer_put(&request->call.in, bytes_of(received.data + len, received.len - len));
     gateway__buffer_put_text(output_of(request), prefix_of(request));
-    request->printer = rpc_json_printer_new(request->gateway->json, &request->method,
-                                            message_in(&request->printed, len),
-                                            (struct rpc_json_sink){output_of(request), put_text});
+    request->is_measuring = request->is_websocket && !request->method.answers_many;
+    rewind_printer(request);
     if (!request->method.answers_many)
         gateway__begin_stream(request, 200, GATEWAY__JSON);
+}
+
+/* A WebSocket frame begins with its length. The text of a unary response may not fit in memory, so
+ * it is printed twice: first only to measure it. The second pass reports an invalid message. */
+static void measure_step(struct gateway__request *request) {
+    size_t end = request->response.measured_bytes + STEP_BYTES;
+    enum status status = STATUS_BUSY;
+    while (status == STATUS_BUSY && request->response.measured_bytes < end)
+        status = rpc_json_printer_step(request->printer);
+    request->is_measuring = status == STATUS_BUSY;
+    if (!request->is_measuring)
+        rewind_printer(request);
+    gateway__request_schedule(request);
 }
 
 void gateway__stop_printing(struct gateway__request *request) {
@@ -257,7 +282,9 @@ void gateway__serve_method(struct gateway__request *request) {
     bool is_drained = request->response.body.len == 0;
     if (is_drained && request->printer == NULL)
         receive_message(request);
-    if (is_drained && request->printer != NULL)
+    if (request->is_measuring)
+        measure_step(request);
+    else if (is_drained && request->printer != NULL)
         print_step(request);
     if (request->printer != NULL || request->is_aborted)
         return;

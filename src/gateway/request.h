@@ -22,6 +22,8 @@ struct gateway__response {
     struct gateway__buffer headers;
     struct gateway__buffer body; /* holds one message at a time for a JSON stream */
     struct gateway__buffer trailers;
+    /* WebSocket: the whole length of a message that passes through `body` in pieces; otherwise 0 */
+    size_t measured_bytes;
     bool is_stream;   /* the body's length is not known in advance */
     bool is_complete; /* nothing is added any more */
     bool has_begun;   /* the protocol has sent the headers */
@@ -64,6 +66,7 @@ struct gateway__request {
     struct rpc_json_printer *printer; /* prints a large message; if NULL, both buffers are empty */
     struct gateway__buffer printed;   /* the message being printed */
     struct gateway__buffer text;      /* collects a stream message's JSON until it is complete */
+    bool is_measuring;                /* the printer only counts `response.measured_bytes` */
     /* health.c */
     size_t next_check;
     bool has_failed_check;

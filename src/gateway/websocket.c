@@ -1,5 +1,5 @@
 /* WebSocket (RFC 6455), by wslay: the client's messages are the body of one request, and each
- * message of the response is a text message. */
+ * message of the response is one text frame. */
 #include "gateway/request.h"
 
 #include <openssl/sha.h>
@@ -15,7 +15,7 @@ struct websocket {
     struct gateway__connection *connection;
     struct gateway__request *request;
     bool is_in_data_frame;
-    bool is_sending; /* wslay is reading the response's body */
+    size_t unsent_bytes; /* of the frame that is being sent; 0: there is none */
 };
 
 /* ---- From the client ------------------------------------------------------------------------- */
@@ -25,14 +25,14 @@ static ssize_t would_block(wslay_event_context_ptr events) {
     return -1;
 }
 
-/* While the client does not read, its pings would pile up pongs. */
+/* While the client does not read, or a long frame is being sent, its pings would pile up pongs. */
 static ssize_t receive(wslay_event_context_ptr events, uint8_t *data, size_t capacity, int flags,
                        void *context) {
     (void)flags;
     struct websocket *socket = context;
     struct gateway__connection *connection = socket->connection;
     if (connection->in.len == 0 || connection->out.len >= GATEWAY__BUFFER_BYTES ||
-        !gateway__request_wants_body(socket->request))
+        wslay_event_want_write(events) || !gateway__request_wants_body(socket->request))
         return would_block(events);
     return (ssize_t)gateway__buffer_read(&connection->in, data, capacity);
 }
@@ -78,43 +78,68 @@ static ssize_t send_bytes(wslay_event_context_ptr events, const uint8_t *data, s
     return (ssize_t)len;
 }
 
-static ssize_t read_body(wslay_event_context_ptr events, uint8_t *data, size_t capacity,
-                         const union wslay_event_msg_source *source, int *ret_is_end,
-                         void *context) {
-    (void)events, (void)source;
-    struct websocket *socket = context;
-    struct gateway__buffer *body = &socket->request->response.body;
-    size_t len = gateway__buffer_read(body, data, capacity);
-    socket->is_sending = body->len > 0 || socket->request->printer != NULL;
-    *ret_is_end = !socket->is_sending;
-    gateway__request_on_sent(socket->request);
-    return (ssize_t)len;
+/* RFC 6455, section 5.2: an unfragmented text frame without a mask. */
+static void put_frame_header(struct gateway__buffer *out, uint64_t payload_bytes) {
+    enum { FINAL = 0x80, LENGTH_IN_2_BYTES = 126, LENGTH_IN_8_BYTES = 127 };
+    uint8_t header[10] = {FINAL | WSLAY_TEXT_FRAME, (uint8_t)payload_bytes};
+    size_t len = 2;
+    if (payload_bytes > UINT16_MAX) {
+        header[1] = LENGTH_IN_8_BYTES;
+        len += 8;
+    } else if (payload_bytes >= LENGTH_IN_2_BYTES) {
+        header[1] = LENGTH_IN_2_BYTES;
+        len += 2;
+    }
+    for (size_t i = len - 1; i >= 2; i--, payload_bytes >>= 8)
+        header[i] = (uint8_t)payload_bytes;
+    gateway__buffer_put(out, bytes_of(header, len));
 }
 
-/* Queueing fails once the connection is closing. */
-static void queue_next(struct websocket *socket) {
-    static const struct wslay_event_fragmented_msg message = {.opcode = WSLAY_TEXT_FRAME,
-                                                              .read_callback = read_body};
+static void begin_frame(struct websocket *socket) {
     struct gateway__response *response = &socket->request->response;
     const struct bytes text = gateway__buffer_bytes(&response->body);
-    if (text.len > 0) {
-        response->body.len -= text.data[text.len - 1] == '\n';
-        socket->is_sending = wslay_event_queue_fragmented_msg(socket->events, &message) == 0;
-    } else if (response->is_complete && !wslay_event_want_write(socket->events)) {
+    response->body.len -= text.data[text.len - 1] == '\n';
+    socket->unsent_bytes =
+        response->measured_bytes > 0 ? response->measured_bytes : response->body.len;
+    put_frame_header(&socket->connection->out, socket->unsent_bytes);
+}
+
+/* etcd never fragments a message, and some clients take each frame for one. wslay would either
+ * fragment it or copy all of it, so wslay sends only the control frames. */
+static void send_body(struct websocket *socket) {
+    struct gateway__response *response = &socket->request->response;
+    struct gateway__buffer *out = &socket->connection->out;
+    if (response->status == 0 || response->body.len == 0 || out->len >= GATEWAY__BUFFER_BYTES)
+        return;
+    if (socket->unsent_bytes == 0)
+        begin_frame(socket);
+    size_t len = gateway__buffer_move(&response->body, out, GATEWAY__BUFFER_BYTES);
+    CHECK(len <= socket->unsent_bytes);
+    socket->unsent_bytes -= len;
+    gateway__request_on_sent(socket->request);
+}
+
+/* Returns false once the connection must be closed. */
+static bool send_control_frames(struct websocket *socket) {
+    const struct gateway__response *response = &socket->request->response;
+    /* Queueing fails once the connection is closing. */
+    if (response->is_complete && response->body.len == 0)
         (void)wslay_event_queue_close(socket->events, WSLAY_CODE_NORMAL_CLOSURE, NULL, 0);
-    }
+    return wslay_event_send(socket->events) == 0 && !wslay_event_get_close_sent(socket->events);
 }
 
 /* ---- The protocol ---------------------------------------------------------------------------- */
 
+/* Frames cannot overlap: control frames wait for the end of a text frame, and precede the next. */
 static bool step(struct gateway__connection *connection) {
     struct websocket *socket = connection->state;
     if (wslay_event_recv(socket->events) != 0)
         return false;
-    if (socket->request->response.status != 0 && !socket->is_sending)
-        queue_next(socket);
-    return wslay_event_send(socket->events) == 0 && !wslay_event_get_close_sent(socket->events) &&
-           !connection->has_hung_up;
+    if (socket->unsent_bytes == 0 && !send_control_frames(socket))
+        return false;
+    if (socket->unsent_bytes > 0 || !wslay_event_want_write(socket->events))
+        send_body(socket);
+    return !connection->has_hung_up;
 }
 
 static void close_protocol(struct gateway__connection *connection) {
