@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """The command line as scripts and people use it, against a real server."""
 import base64
+import contextlib
 import json
 import os
 import pty
+import select
 import signal
 import socket
 import subprocess
+import termios
 import threading
 import time
 
@@ -15,7 +18,7 @@ from support.cluster import Port
 from support.proto import kv
 from support.shell import (ERROR, NOT_FOUND, OK, PRECONDITION, UNAVAILABLE, UNKNOWN, USAGE, Shell,
                            run)
-from support.story import CLI, is_soon, require, slowness, wait_until
+from support.story import CLI, is_soon, patient, require, slowness, wait_until
 
 COMMANDS = ("put", "get", "delete", "scan", "watch", "history", "txn", "lock", "elect", "lease grant",
             "lease revoke", "lease keep-alive", "lease list", "lease show", "compact", "defrag", "export",
@@ -354,23 +357,34 @@ def helps_with_every_command(story):
 
 
 def type_into(words, *typed):
-    """What a terminal shows of a command, whose questions are answered by these lines."""
+    """Answers each prompt of a command with keys, or with a signal. Returns its status and what the
+    terminal shows, whose modes must be unchanged afterward."""
     terminal, inner = pty.openpty()
+    modes = termios.tcgetattr(terminal)
     # By a command, as in DIE_WITH_THE_TEST: gRPC's fork handlers can hang.
-    process = subprocess.Popen(["setsid", "--ctty", CLI, *words], stdin=inner, stdout=inner, stderr=inner)
+    process = subprocess.Popen(["env", "--default-signal", "setsid", "--ctty", CLI, *words], stdin=inner, stdout=inner,
+                               stderr=inner)
     os.close(inner)
     shown = b""
-    for line in typed:
-        end = shown.count(b": ") + 1
-        while shown.count(b": ") < end:
-            shown += os.read(terminal, 1000)
-        os.write(terminal, line + b"\n")
+
+    def read():
+        expect(select.select([terminal], [], [], patient(30))[0], words, "still waits after", typed, shown)
+        return os.read(terminal, 1000)
+
     try:
-        while more := os.read(terminal, 1000):
-            shown += more
-    except OSError:  # the other side is closed
-        pass
-    os.close(terminal)
+        for count, keys in enumerate(typed, 1):
+            while shown.count(b": ") < count:
+                shown += read()
+            if isinstance(keys, bytes):
+                os.write(terminal, keys)
+            else:
+                process.send_signal(keys)
+        with contextlib.suppress(OSError):  # the other side is closed
+            while more := read():
+                shown += more
+        expect(termios.tcgetattr(terminal) == modes, words, "left the terminal changed after", typed)
+    finally:
+        os.close(terminal)
     return process.wait(timeout=120), shown
 
 
@@ -378,13 +392,25 @@ def type_into(words, *typed):
 def a_terminal_does_not_show_passwords(story):
     address = story.server().start().address
     add = ("user", "add", "ann", "-addr", address)
-    status, shown = type_into(add, b"secret", b"sacred")
+    status, shown = type_into(add, b"secret\n", b"sacred\n")
     expect(status == USAGE and b"do not match" in shown, status, shown)
-    status, shown = type_into(add, b"secret", b"secret")
+    status, shown = type_into(add, b"secret\n", b"secret\n")
     expect(status == 0 and b"secret" not in shown, status, shown)
     expect(Shell(address).ok("user", "list") == b"ann\n")
-    status, shown = type_into(add, b"\x03")
-    expect(status == USAGE and b"no password" in shown, status, shown)
+
+
+@test
+def an_interrupted_password_prompt_ends_and_restores_the_terminal(_story):
+    ctrl_c, ctrl_d, ctrl_backslash = b"\x03", b"\x04", b"\x1c"
+    address = ("-addr", dead_address())
+    for words, earlier in ((("user", "add", "ops"), ()), (("user", "password", "ops"), (b"secret\n",)),
+                           (("login", "ops"), ()), (("get", "k", "-user", "ops"), ())):
+        for keys in (ctrl_c, b"secr" + ctrl_c, ctrl_backslash, ctrl_d):
+            status, shown = type_into((*words, *address), *earlier, keys)
+            expect(status == USAGE and b"no password" in shown and b"secr" not in shown, words, status, shown)
+        for number in (signal.SIGTERM, signal.SIGINT):
+            status, shown = type_into((*words, *address), *earlier, number)
+            expect(status == -number, words, status, shown)
 
 
 COMPLETE = """

@@ -1,49 +1,80 @@
 #include "phalanx/client/password.h"
 
 #include "os/text_file.h"
+#include "phalanx/ignored_signal.h"
 #include "phalanx/output/output.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <termios.h>
 #include <unistd.h>
 
-#define CTRL_C '\003'
+/* One line, without its end. It fails at the first control character, and reads no further. */
+static bool read_line(FILE *from, char ret_line[static CLI_PASSWORD_BYTES_MAX]) {
+    size_t len = 0;
+    int next = getc(from);
+    for (; next >= ' ' && len + 1 < CLI_PASSWORD_BYTES_MAX; next = getc(from))
+        ret_line[len++] = (char)next;
+    ret_line[len] = '\0';
+    return len > 0 && (next == '\n' || next == '\r' || feof(from));
+}
 
-static bool has_no_controls(const char *text) {
-    for (; *text != '\0'; text++)
-        if ((unsigned char)*text < ' ')
-            return false;
+/* ---- The terminal ---------------------------------------------------------------------------- */
+
+/* A prompt that one of these signals ends must not leave the terminal without its echo. */
+static const int ending_signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
+#define ENDING_SIGNAL_COUNT (sizeof ending_signals / sizeof ending_signals[0])
+
+/* What the prompt has changed. */
+static struct {
+    int fd;
+    struct termios modes;
+    struct sigaction actions[ENDING_SIGNAL_COUNT];
+} saved;
+
+static void restore_terminal(void) {
+    (void)tcsetattr(saved.fd, TCSAFLUSH, &saved.modes); /* the terminal may be gone */
+    for (size_t i = 0; i < ENDING_SIGNAL_COUNT; i++)
+        (void)sigaction(ending_signals[i], &saved.actions[i], NULL);
+}
+
+static void end_by_signal(int number) {
+    restore_terminal();
+    (void)raise(number);
+}
+
+/* Turns the echo off. Ctrl-C and Ctrl-\ then end the line at once, as control characters. */
+static bool hide_input(int fd) {
+    const struct sigaction action = {.sa_handler = end_by_signal};
+    saved.fd = fd;
+    if (tcgetattr(fd, &saved.modes) != 0)
+        return false;
+    for (size_t i = 0; i < ENDING_SIGNAL_COUNT; i++)
+        CHECK(sigaction(ending_signals[i], NULL, &saved.actions[i]) == 0);
+    for (size_t i = 0; i < ENDING_SIGNAL_COUNT; i++)
+        if (!cli_signal_is_ignored(ending_signals[i]))
+            CHECK(sigaction(ending_signals[i], &action, NULL) == 0);
+    struct termios hidden = saved.modes;
+    hidden.c_lflag &= ~(tcflag_t)(ECHO | ISIG);
+    hidden.c_cc[VEOL] = hidden.c_cc[VINTR];
+    hidden.c_cc[VEOL2] = hidden.c_cc[VQUIT];
+    (void)tcsetattr(fd, TCSAFLUSH, &hidden);
     return true;
 }
 
-/* One line, without its end. */
-static bool read_line(FILE *from, char ret_line[static CLI_PASSWORD_BYTES_MAX]) {
-    if (fgets(ret_line, (int)CLI_PASSWORD_BYTES_MAX, from) == NULL)
-        return false;
-    size_t len = strcspn(ret_line, "\r\n");
-    bool is_whole = ret_line[len] != '\0' || feof(from);
-    ret_line[len] = '\0';
-    return is_whole && len > 0 && has_no_controls(ret_line);
-}
-
-/* Without showing it. Keys such as Ctrl-C are read instead of ending the program, which would leave
- * a terminal behind that shows nothing. The question comes last: what was typed before is thrown
- * away. */
+/* The prompt is printed last, because hiding the input discards what was typed before. */
 static bool read_hidden(FILE *terminal, const char *what, const char *user,
                         char ret_line[static CLI_PASSWORD_BYTES_MAX]) {
-    struct termios before;
-    if (tcgetattr(fileno(terminal), &before) != 0)
+    if (!hide_input(fileno(terminal)))
         return false;
-    struct termios hidden = before;
-    hidden.c_lflag &= ~(tcflag_t)(ECHO | ISIG);
-    hidden.c_cc[VEOL] = CTRL_C; /* ends the line at once */
-    (void)tcsetattr(fileno(terminal), TCSAFLUSH, &hidden);
     fprintf(stderr, "%s of %s: ", what, user);
     bool is_read = read_line(terminal, ret_line);
-    (void)tcsetattr(fileno(terminal), TCSAFLUSH, &before);
+    restore_terminal();
     return is_read;
 }
+
+/* ---- Passwords ------------------------------------------------------------------------------- */
 
 static bool ask(const char *what, const char *user,
                 char ret_password[static CLI_PASSWORD_BYTES_MAX]) {
