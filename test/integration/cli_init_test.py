@@ -6,6 +6,7 @@ import pty
 import select
 import signal
 import subprocess
+import termios
 
 from support import Skip, expect, main, test
 from support.pages import DIE_WITH_US
@@ -103,6 +104,37 @@ def sigterm_ends_each_command_and_releases_what_it_holds(story):
         expect(container.status() == status, words, container.returncode)
         expect(not sh.ok("scan", "-prefix", "held/"), words)
     expect(Container(story, sh.address, "get", "missing").status() == 3)
+
+
+@test
+def the_stop_signal_of_an_image_ends_a_job_or_a_waiter(story):
+    """Those of httpd, HAProxy and systemd."""
+    sh = Shell(story.server().start().address)
+    for number in (signal.SIGWINCH, signal.SIGUSR1, signal.SIGRTMIN + 3):
+        job = ("--", "sh", "-c", f"trap 'exit 7' {number:d}; echo started; while sleep 0.1; do :; done")
+        holder = Container(story, sh.address, "lock", "held", "-ttl", "1h", *job)
+        holder.enter("", "started")
+        waiter = Container(story, sh.address, "lock", "held", "-ttl", "1h", *job)
+        waiter.enter("", "waiting")
+        for container, status in ((waiter, 128 + number), (holder, 7)):
+            os.kill(container.first, number)
+            expect(container.status() == status, number, container.returncode)
+        expect(not sh.ok("scan", "-prefix", "held/"), number)
+
+
+@test
+def a_resized_terminal_ends_neither_a_waiter_nor_background_work(story):
+    sh = Shell(story.server().start().address)
+    job = ("--", "sh", "-c", "(read line </dev/tty; echo finished) &")
+    holder = Container(story, sh.address, "lock", "held", "-ttl", "1h", *job, has_tty=True)
+    holder.enter("", "waiting for the processes")
+    waiter = Container(story, sh.address, "lock", "held", "-ttl", "1h", "--", "true", has_tty=True)
+    waiter.enter("", "waiting")
+    for container in (holder, waiter):
+        termios.tcsetwinsize(container.terminal, (30, 100))
+    expect(len(sh.ok("scan", "-prefix", "held/").splitlines()) == 2)
+    holder.enter("\n", "finished")
+    expect(holder.status() == waiter.status() == 0, holder.returncode, waiter.returncode)
 
 
 @test

@@ -46,13 +46,15 @@ struct cli_keeper {
     bool has_reported_lingering;
 };
 
+/* A container image can choose any stop signal. Only faults and job control are left to act on this
+ * process. */
 static sigset_t taken_signals(void) {
-    const int numbers[] = {SIGINT,  SIGTERM, SIGHUP,  SIGQUIT,
-                           SIGUSR1, SIGUSR2, SIGCHLD, SIGNAL_WAKE};
+    const int others[] = {SIGSEGV, SIGBUS,  SIGFPE,  SIGILL,  SIGTRAP, SIGSYS,
+                          SIGABRT, SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT};
     sigset_t set;
-    (void)sigemptyset(&set); /* none of these can fail */
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
-        (void)sigaddset(&set, numbers[i]);
+    (void)sigfillset(&set); /* none of these can fail */
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
+        (void)sigdelset(&set, others[i]);
     return set;
 }
 
@@ -147,22 +149,36 @@ static bool ignores(const struct cli_keeper *keeper, int number) {
 }
 
 /* A terminal signals the job directly, except that a hangup goes only to the session's leader. */
+static bool has_reached_job(const siginfo_t *info) {
+    int number = info->si_signo;
+    return info->si_code == SI_KERNEL &&
+           (number == SIGINT || number == SIGQUIT || (number == SIGHUP && getsid(0) != getpid()));
+}
+
+/* Without a job, these signals are harmless, unless they come from the first process of a container
+ * or host, which sends a service its stop signal. */
+static bool ends_without_job(const siginfo_t *info) {
+    int number = info->si_signo;
+    bool is_harmless = number == SIGUSR1 || number == SIGWINCH || number == SIGURG;
+    return !is_harmless || info->si_pid == 1;
+}
+
 static void take_signal(struct cli_keeper *keeper, const siginfo_t *info) {
     int number = info->si_signo;
-    if (ignores(keeper, number))
+    bool is_terminal_resize = number == SIGWINCH && info->si_code == SI_KERNEL;
+    if (ignores(keeper, number) || is_terminal_resize)
         return;
     if (keeper->job != NULL && cli_job_has_ended(keeper->job))
         finish_job(keeper);
     if (keeper->job != NULL && !keeper->is_lock)
         withdraw_if_stopping(keeper, number);
-    if (number == SIGCHLD || (number == SIGUSR1 && keeper->job == NULL))
+    if (number == SIGCHLD || (keeper->job == NULL && !ends_without_job(info)))
         return;
     if (keeper->job == NULL)
         leave(keeper, keeper->caller, 128 + number);
     if (cli_job_is_lingering(keeper->job))
         keeper->lingering_signal = number;
-    bool forwards = info->si_code != SI_KERNEL || (number == SIGHUP && getsid(0) == getpid());
-    cli_job_signal(keeper->job, forwards ? number : 0);
+    cli_job_signal(keeper->job, has_reached_job(info) ? 0 : number);
 }
 
 static void report_lingering(struct cli_keeper *keeper) {
@@ -216,9 +232,10 @@ static void *keep(void *context) {
         uint64_t left_ms = renew_at_ms - least(clock_ms(), renew_at_ms);
         struct timespec time = {(time_t)(left_ms / 1000), (long)(left_ms % 1000) * 1000000};
         siginfo_t info;
-        int number = sigtimedwait(&set, &info, &time);
+        /* This process sends itself SIGNAL_WAKE, and SIGPIPE if its stderr has no reader. */
+        bool has_signal = sigtimedwait(&set, &info, &time) > 0 && info.si_pid != getpid();
         pthread_mutex_lock(&keeper->lock);
-        if (number > 0 && number != SIGNAL_WAKE)
+        if (has_signal)
             take_signal(keeper, &info);
         else if (keeper->lease != 0 && clock_ms() < keeper->withdrawn_until_ms)
             revoke_lease(keeper, keeper->caller);

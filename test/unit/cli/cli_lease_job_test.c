@@ -91,6 +91,22 @@ static void signals_reach_the_command(void **state) {
     assert_string_equal(served_keys(), "");
 }
 
+static void every_stop_signal_of_an_image_reaches_the_command(void **state) {
+    (void)state;
+    const char *const commands[] = {"lock l", "elect e v", "register k v"};
+    const int numbers[] = {SIGWINCH, SIGPWR, SIGALRM, SIGPIPE, SIGRTMIN, SIGRTMIN + 3, SIGRTMAX};
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        char script[100];
+        (void)snprintf(script, sizeof script,
+                       "trap 'exit 7' %d; echo started; while sleep 0.01; do :; done", numbers[i]);
+        for (size_t j = 0; j < sizeof commands / sizeof commands[0]; j++) {
+            start_job(commands[j], script);
+            signal_cli(numbers[i]);
+            assert_int_equal(served_finish(), 7);
+        }
+    }
+}
+
 static void a_command_that_handles_a_signal_decides_the_status(void **state) {
     (void)state;
     start_job("lock l", STUBBORN);
@@ -372,6 +388,7 @@ int main(int argc, char **argv) {
         TEST(a_job_that_ignores_sigterm_is_killed_after_the_grace_period),
         TEST(a_killed_supervisor_leaves_no_process_running),
         TEST(signals_reach_the_command),
+        TEST(every_stop_signal_of_an_image_reaches_the_command),
         TEST(a_command_that_handles_a_signal_decides_the_status),
         TEST(malformed_arguments_send_no_request),
         TEST(a_command_that_cannot_start_releases_the_lock),
