@@ -45,7 +45,7 @@ def agree(settings, **wanted):
 def without_flags_it_listens_where_etcd_does(story):
     settings, unequal = check(story)
     agree(settings, NODE_ID="default", DATA_DIR="default.etcd", GRPC_ADDR="localhost:2379,localhost:2380",
-          PEERS="", TICK_MS=100, HEARTBEAT=1, ELECTION=10, HISTORY_MINUTES=60)
+          PEERS="", TICK_MS=100, HEARTBEAT=1, ELECTION=10, HISTORY_MINUTES=60, GRPC_KEEPALIVE_TIMEOUT_MS=20_000)
     expect(unequal == [], unequal)
 
 
@@ -55,6 +55,7 @@ def native_variables_override_etcds_defaults_and_yield_to_its_flags(story):
     settings, ignored = check(story, **native)
     agree(settings, **native)
     expect(not ignored, ignored)
+    agree(check(story, GRPC_KEEPALIVE_TIMEOUT_MS="5000")[0], GRPC_KEEPALIVE_TIMEOUT_MS=5000)
     agree(check(story, TICK_MS="1000")[0], TICK_MS=1000, HEARTBEAT=1, ELECTION=10)
     agree(check(story, "--election-timeout=5000", TICK_MS="200")[0], TICK_MS=200, ELECTION=25)
 
