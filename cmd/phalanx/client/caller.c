@@ -563,6 +563,13 @@ enum cli_exit cli_caller_read(struct cli_caller *caller, const char *command, bo
     return conclude(&p, command, &cli_read_advice, "");
 }
 
+enum cli_exit cli_caller_write(struct cli_caller *caller, const char *command, cli_attempt *attempt,
+                               void *context) {
+    struct pursuit p = {.caller = caller, .retry = {.is_write = true, .has_request_id = true}};
+    pursue(&p, true, attempt, context);
+    return conclude(&p, command, &cli_write_advice, "");
+}
+
 enum cli_exit cli_caller_read_keys(struct cli_caller *caller, const char *command, struct bytes key,
                                    bool is_prefix, cli_attempt *attempt, void *context) {
     uint8_t end[KEY_BYTES_MAX];

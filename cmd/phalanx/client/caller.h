@@ -59,6 +59,10 @@ enum cli_exit cli_caller_auth(struct cli_caller *caller, const char *command,
 enum cli_exit cli_caller_read(struct cli_caller *caller, const char *command, bool may_repeat,
                               cli_attempt *attempt, void *context);
 
+/* Likewise for writes that do no harm if they are applied twice. */
+enum cli_exit cli_caller_write(struct cli_caller *caller, const char *command, cli_attempt *attempt,
+                               void *context);
+
 /* Likewise for a watch or an inspection of a key or a prefix, which a denial then names. */
 enum cli_exit cli_caller_read_keys(struct cli_caller *caller, const char *command, struct bytes key,
                                    bool is_prefix, cli_attempt *attempt, void *context);
