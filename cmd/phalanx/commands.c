@@ -345,10 +345,14 @@ const struct cli_command cli_commands[] = {
     {"recover", "DIR...", NULL, "create a cluster from the survivors of a lost quorum",
      "Reads the data directories of stopped members and applies the newest log to its end. Writes\n"
      "that only the lost members had are gone, so the revision is bumped and watchers list again.\n"
-     "With BACKUP_URL set, the writes in the continuous backup are kept too.\n"
+     "The writes in the continuous backup are kept too. Its URL is -backup, BACKUP_URL, or else\n"
+     "that of this host's service.\n"
      "-data-dir is a new directory, or one of the DIRs, whose data is then set aside.\n"
      "With -replace, it may hold other data. A snapshot file can take the place of DIR.",
-     1, SIZE_MAX, FLAGS(BUILDING, FLAG(NO_BUMP), FLAG(ALLOW_PLAINTEXT)), cli_run_recover},
+     1, SIZE_MAX,
+     FLAGS(BUILDING, FLAG(NO_BUMP), OWN(BACKUP, "apply the newer writes of this backup, or none"),
+           FLAG(ALLOW_PLAINTEXT)),
+     cli_run_recover},
     {"backup now", "", NULL, "upload a new base of the backup, and wait for it",
      "It also confirms that a moved data directory, or an empty folder, may be used.\n"
      "-timeout applies to each request for the progress, not to the whole upload.",
