@@ -12,7 +12,7 @@ set(waiting backup_upkeep cli_events cli_fleet cli_return cluster_disk copies cp
 
 # The long tests, longest first, so that none of them runs alone at the end.
 set(long planted crash mesh examples sim cli_return repair_space dashboard divergence cli_events undo
-  backup first_mistakes cli cli_job large_read backup_upkeep tokens overload_limits discovery
+  backup first_mistakes cli cli_job large_read backup_upkeep tokens discovery
   restore_cluster monitor docs lineage cli_outage harmless_faults credentials_table damage partition
   membership cli_cluster cli_mirror_safety stream_permissions ok_to_stop stress lost_cluster hostile
   clients rude_client rebuild laptop package soak)
