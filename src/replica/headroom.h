@@ -37,6 +37,9 @@
 bool replica__quota_is_unknown(const struct replica *r);
 bool replica__is_over_quota(const struct replica *r);
 
+/* The state and its backlog take over three quarters of the soft limit. */
+bool replica__nears_soft_limit(const struct replica *r);
+
 /* The state exceeds its quota, and no step can change that. */
 bool replica__quota_is_exhausted(const struct replica *r);
 

@@ -3,8 +3,12 @@
 #include "replica/headroom.h"
 #include "replica/internal.h"
 
-/* Between two looks at the age of the history. */
-#define COMPACT_LOOK_MS 10000
+/* The interval between two automatic compactions. */
+#define COMPACT_INTERVAL_MS 10000
+
+/* etcd's intervals: by revision, and at most by time, where it otherwise equals the retention. */
+#define ETCD_REVISION_INTERVAL_MS 300000
+#define ETCD_PERIODIC_INTERVAL_MS_MAX 3600000
 
 /* Between two commands of the leader that remove old versions, and as much again for each write of
  * a client. Without a pause, followers fall behind: they have fewer values in their page cache. */
@@ -48,8 +52,20 @@ enum status replica__revision_of_age(struct replica *r, uint64_t age_ms, int64_t
     return kv_machine_revision_at(r->machine, r->logged_ms - age_ms, ret_revision);
 }
 
+/* Clients of etcd rely on its long intervals, so they get them while there is ample space. */
+static uint64_t compact_interval_ms(const struct replica *r) {
+    const struct replica_config *config = &r->config;
+    if (replica__space_is_short(r))
+        return DISK_RETRY_MS;
+    if (!config->has_etcd_compaction_interval || replica__nears_soft_limit(r))
+        return COMPACT_INTERVAL_MS;
+    bool is_periodic = config->history_revisions == 0 && config->history_ms > 0;
+    return is_periodic ? least(config->history_ms, ETCD_PERIODIC_INTERVAL_MS_MAX)
+                       : ETCD_REVISION_INTERVAL_MS;
+}
+
 static uint64_t compact_look_ms(const struct replica *r) {
-    return r->compact_looked_ms + (replica__space_is_short(r) ? DISK_RETRY_MS : COMPACT_LOOK_MS);
+    return r->compact_looked_ms + compact_interval_ms(r);
 }
 
 static void compact(struct replica *r) {

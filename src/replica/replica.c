@@ -210,6 +210,7 @@ static void become_ready(struct replica *r) {
         return;
     r->ready_term = raft->term;
     r->logged_ms = kv_machine_meta(r->machine)->logged_ms;
+    r->compact_looked_ms = r->now_ms; /* watchers get an interval to resume after a failover */
     replica__leases_begin(r);
 }
 

@@ -383,6 +383,7 @@ struct replica_config {
     uint64_t history_revisions; /* or so many revisions are kept; 0: history_ms decides */
     bool is_history_fixed;      /* an operator chose history_ms: it holds on a full disk too */
     uint64_t state_bytes_max;   /* the quota; 0: none */
+    bool has_etcd_compaction_interval; /* compact as rarely as etcd, unless space gets short */
     /* Requests wait until authentication is enabled. If it is not, this node as the leader enables
      * it, with this password hash for the user root. Empty: none. */
     char root_hash[128];

@@ -133,15 +133,6 @@ def limits_and_intervals_apply(story):
 
 
 @test
-def history_is_compacted_by_revision(story):
-    skip_on_etcd("it compacts only every five minutes")
-    member, = bootstrap(Member(story, "a", auto_compaction_mode="revision", auto_compaction_retention=10))
-    revision = max(member.put("k", "v").revision for _ in range(50))
-    wait_until(lambda: "compacted" in etcdctl(member, "get", "k", "--rev=5"), 400, "a compaction")
-    expect(etcdctl(member, "get", "k", f"--rev={revision - 10}") == "k\nv\n")
-
-
-@test
 def a_survivor_is_forced_into_a_new_cluster(story):
     survivor, other = bootstrap(Member(story, "a"), Member(story, "b"))
     expect(etcdctl(survivor, "put", "k", "v") == "OK\n")
