@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import selectors
 import socket
+import subprocess
 import threading
 import time
 
@@ -14,7 +15,7 @@ from support.cpu_limit import new_cgroup
 from support.http2 import (ACK, CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, HELLO, PING, PREFACE,
                            PRIORITY, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame, message, request_headers, text)
 from support.proto import kv
-from support.story import IS_INSTRUMENTED, allow_files, is_soon, patient, wait_until
+from support.story import IS_INSTRUMENTED, SERVER, allow_files, is_soon, patient, wait_until
 
 ANSWER_SECONDS = 2
 BACK_SECONDS = 15
@@ -265,6 +266,15 @@ class Resetter:
         self.connection.sendall(data)
         return drain(self.connection)
 
+    def is_still_served(self):
+        """Waits until the server has read all that was sent, or has closed the connection."""
+        self.connection.settimeout(patient(60))
+        self.connection.sendall(frame(PING, payload=b"the end."))
+        received = b""
+        while b"the end." not in received and (data := self.connection.recv(1 << 16)):
+            received += data
+        return b"the end." in received
+
 
 def reset_rapidly(victim, total, path=b"/phalanx.v1.KVService/Put"):
     """Returns (streams sent, peak of the RSS in MB)."""
@@ -328,14 +338,9 @@ def small_calls_on_many_connections_are_no_rapid_resets(story):
 @memory_test
 def a_client_of_a_large_node_may_cancel_as_many_calls_as_it_may_open(story):
     resetter = Resetter(Victim(story, MEMORY_MB=32768, GRPC_THREADS=1), b"/phalanx.v1.KVService/Put")
-    with resetter.connection as connection:
+    with resetter.connection:
         resetter.send(1000 if IS_INSTRUMENTED else 16_000, patient(60))
-        connection.settimeout(patient(60))
-        connection.sendall(frame(PING, payload=b"the end."))
-        received = b""
-        while b"the end." not in received:
-            received += (data := connection.recv(1 << 16))
-            expect(data, "the connection was closed")
+        expect(resetter.is_still_served(), "the connection was closed")
 
 
 @memory_test
@@ -362,9 +367,14 @@ def calls_without_a_message_excuse_no_rapid_resets(story):
     expect(peak < 320 or IS_INSTRUMENTED, "the connection was closed late")
 
 
+def has_overload_protection():
+    return b"with gRPC 1.51." not in subprocess.check_output([SERVER, "--version"])
+
+
 @memory_test
 def closes_rapid_resets_on_a_node_with_a_cpu_limit(story):
-    """With a sixteenth of a core, memory grows by less than 1 MiB between the guard's samples."""
+    """With a sixteenth of a core, memory grows by less than 1 MiB between the guard's samples. Where gRPC has its
+    overload protection, it refuses the streams first, so the guard has no reason to act."""
     if IS_INSTRUMENTED:
         raise NotApplicable("the guard does not measure memory under a sanitizer")
     cgroup = new_cgroup(story, "victim", 5000)
@@ -374,17 +384,22 @@ def closes_rapid_resets_on_a_node_with_a_cpu_limit(story):
     story.at_end(resetter.connection.close)
     (cgroup / "cgroup.procs").write_text(str(victim.server.process.pid))
 
+    is_absorbed = threading.Event()
+
     def flood():
-        with contextlib.suppress(OSError):
+        with contextlib.suppress(ConnectionError):
             resetter.send(100_000, patient(120))
+            resetter.is_still_served()  # gRPC may also close the connection, because its pings get no response
+        if has_overload_protection():
+            is_absorbed.set()
 
     def is_closed():
         expect(victim.rss_mb() < 320, "the connection is still open at", victim.rss_mb(), "MB")
         return "closed a connection that used too much memory" in victim.server.log()
 
     threading.Thread(target=flood, daemon=True).start()
-    wait_until(is_closed, 120, "the guard to close the connection")
-    story.say(f"closed at {victim.rss_mb():.0f} MB")
+    wait_until(lambda: is_closed() or is_absorbed.is_set(), 120, "the guard to close the connection")
+    story.say(f"{'absorbed' if is_absorbed.is_set() else 'closed'} at {victim.rss_mb():.0f} MB")
 
 
 # ---- Many, idle, slow ---------------------------------------------------------------------------
