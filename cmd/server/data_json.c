@@ -4,17 +4,23 @@
 
 /* Values are truncated: the replica's thread prints them, and a page must fit a gRPC message. */
 #define SHOWN_VALUE_BYTES_MAX (16 * KIB)
+#define SINGLE_VALUE_BYTES_MAX (256 * KIB)
 #define SHOWN_BYTES_MAX (20 * SHOWN_VALUE_BYTES_MAX)
+
+static void put_hex(struct json *j, const char *name, struct bytes key) {
+    static const char digits[] = "0123456789abcdef";
+    char hex[2 * KEY_BYTES_MAX];
+    CHECK(key.len <= KEY_BYTES_MAX);
+    for (size_t i = 0; i < 2 * key.len; i++)
+        hex[i] = digits[key.data[i / 2] >> (i % 2 ? 0 : 4) & 15];
+    json_bytes(j, name, bytes_of(hex, 2 * key.len));
+}
 
 /* Writes a key as text and in hex. Links use the hex, as the text is ambiguous for binary keys. */
 static void put_key(struct json *j, struct bytes key, bool is_cut) {
-    static const char digits[] = "0123456789abcdef";
-    char hex[2 * KEY_BYTES_MAX];
     size_t len = least(key.len, KEY_BYTES_MAX);
-    for (size_t i = 0; i < 2 * len; i++)
-        hex[i] = digits[key.data[i / 2] >> (i % 2 ? 0 : 4) & 15];
     json_bytes(j, "key", bytes_of(key.data, len));
-    json_bytes(j, "key_hex", bytes_of(hex, 2 * len));
+    put_hex(j, "key_hex", bytes_of(key.data, len));
     json_bool(j, "key_is_cut", is_cut || len < key.len);
 }
 
@@ -103,22 +109,36 @@ static void put_leases(struct json *j, const struct kv_inspected *inspected) {
     json_close(j, ']');
 }
 
+/* Whether the characters that begin in the shown part are valid. If not, the JSON text has escapes,
+ * and does not tell the value's bytes. */
+static bool is_shown_as_utf8(struct bytes value, size_t value_bytes_max) {
+    size_t step = 1;
+    for (size_t at = 0; at < least(value.len, value_bytes_max) && step > 0; at += step)
+        step = text_utf8_length(bytes_of(value.data + at, value.len - at));
+    return step > 0;
+}
+
+static void put_version(struct json *j, const char *name, const struct kv_revision *version,
+                        size_t value_bytes_max) {
+    const struct bytes value = version->item.value;
+    json_open(j, name, '{');
+    json_i64(j, "revision", version->item.mod_revision);
+    json_i64(j, "version", version->item.version);
+    json_bool(j, "deleted", version->is_deletion);
+    json_bytes(j, "value", bytes_of(value.data, least(value.len, value_bytes_max)));
+    json_u64(j, "value_bytes", value.len);
+    json_bool(j, "value_is_cut", value.len > value_bytes_max);
+    json_bool(j, "value_is_utf8", is_shown_as_utf8(value, value_bytes_max));
+    json_hex(j, "lease", (uint64_t)version->item.lease);
+    put_author(j, &version->author);
+    json_text(j, "cause", version->author.cause);
+    json_close(j, '}');
+}
+
 static void put_versions(struct json *j, const struct kv_inspected *inspected) {
     json_open(j, "versions", '[');
-    for (size_t i = 0; i < inspected->version_count; i++) {
-        const struct kv_revision *version = &inspected->versions[i];
-        const struct bytes value = version->item.value;
-        json_open(j, NULL, '{');
-        json_i64(j, "revision", version->item.mod_revision);
-        json_i64(j, "version", version->item.version);
-        json_bool(j, "deleted", version->is_deletion);
-        json_bytes(j, "value", bytes_of(value.data, least(value.len, SHOWN_VALUE_BYTES_MAX)));
-        json_u64(j, "value_bytes", value.len);
-        json_bool(j, "value_is_cut", value.len > SHOWN_VALUE_BYTES_MAX);
-        put_author(j, &version->author);
-        json_text(j, "cause", version->author.cause);
-        json_close(j, '}');
-    }
+    for (size_t i = 0; i < inspected->version_count; i++)
+        put_version(j, NULL, &inspected->versions[i], SHOWN_VALUE_BYTES_MAX);
     json_close(j, ']');
 }
 
@@ -187,4 +207,64 @@ void data_json_print_values(const struct kv_response *response, struct text_writ
     json_bool(&j, "more", response->has_more || count < response->item_count);
     json_close(&j, '}');
     text_put(w, "\n");
+}
+
+void data_json_print_version(const struct kv_inspected *inspected, struct text_writer *w) {
+    struct json j = {.w = w};
+    json_open(&j, NULL, '{');
+    json_i64(&j, "revision", inspected->revision);
+    if (inspected->version_count > 0)
+        put_version(&j, "version", &inspected->versions[0], SINGLE_VALUE_BYTES_MAX);
+    else
+        json_null(&j, "version");
+    json_close(&j, '}');
+    text_put(w, "\n");
+}
+
+/* ---- Listings -------------------------------------------------------------------------------- */
+
+struct json data_json_begin_listing(int64_t revision, struct text_writer *w) {
+    struct json j = {.w = w};
+    json_open(&j, NULL, '{');
+    json_i64(&j, "revision", revision);
+    json_open(&j, "entries", '[');
+    return j;
+}
+
+static void list_folder(struct json *j, struct bytes folder) {
+    json_open(j, NULL, '{');
+    put_key(j, folder, false);
+    json_bool(j, "is_folder", true);
+    json_close(j, '}');
+}
+
+void data_json_list_key(struct json *j, const struct kv_response *scan, size_t index) {
+    json_open(j, NULL, '{');
+    put_key(j, scan->items[index].key, false);
+    json_bool(j, "is_folder", false);
+    json_i64(j, "value_bytes", scan->value_sizes[index]);
+    json_bool(j, "has_lease", scan->items[index].lease != 0);
+    json_close(j, '}');
+}
+
+void data_json_end_listing(struct json *j, struct bytes next, uint64_t scanned_count) {
+    json_close(j, ']');
+    json_u64(j, "scanned", scanned_count);
+    json_bool(j, "more", next.len > 0);
+    put_hex(j, "next_hex", next);
+    json_close(j, '}');
+    text_put(j->w, "\n");
+}
+
+void data_json_print_tree(const struct kv_response *scan, struct text_writer *w) {
+    struct json j = data_json_begin_listing(scan->revision, w);
+    for (size_t key = 0, folder = 0; key < scan->item_count || folder < scan->folder_count;) {
+        if (key == scan->item_count ||
+            (folder < scan->folder_count &&
+             bytes_compare(scan->folders[folder], scan->items[key].key) < 0))
+            list_folder(&j, scan->folders[folder++]);
+        else
+            data_json_list_key(&j, scan, key++);
+    }
+    data_json_end_listing(&j, scan->next, scan->item_count + scan->folder_count);
 }

@@ -2,7 +2,7 @@
 #ifndef PHALANX_SERVER_DATA_JSON_H
 #define PHALANX_SERVER_DATA_JSON_H
 
-#include "base/text.h"
+#include "base/json.h"
 #include "kv/inspect.h"
 #include "kv/kv.h"
 
@@ -14,5 +14,17 @@ void data_json_print(enum kv_inspection_kind kind, const struct kv_inspected *in
 
 /* Prints the keys and values that a scan has returned. */
 void data_json_print_values(const struct kv_response *response, struct text_writer *w);
+
+/* Prints the first of the inspected versions, with more of its value than a list has. */
+void data_json_print_version(const struct kv_inspected *inspected, struct text_writer *w);
+
+/* A listing has folders, and keys from scans without values. `next` is where it continues, or empty
+ * if it is complete. `scanned_count` includes the keys that a search has passed over. */
+struct json data_json_begin_listing(int64_t revision, struct text_writer *w);
+void data_json_list_key(struct json *j, const struct kv_response *scan, size_t index);
+void data_json_end_listing(struct json *j, struct bytes next, uint64_t scanned_count);
+
+/* Prints a scan with a delimiter as one listing, in the order of the names. */
+void data_json_print_tree(const struct kv_response *scan, struct text_writer *w);
 
 #endif

@@ -3,6 +3,7 @@
  * sends. */
 #include "server/data_json.h"
 #include "server/internal.h"
+#include "server/key_search.h"
 
 #include <semaphore.h>
 #include <stdlib.h>
@@ -206,11 +207,12 @@ enum status server__browse(void *context, const struct debug_client *client, str
     return ask_as_user(context, client, prefix, &question);
 }
 
-/* ---- Inspections ----------------------------------------------------------------------------- */
+/* ---- The views of /debug/data ---------------------------------------------------------------- */
 
 /* What a page shows at once. */
 #define LOCKS_MAX 100
 #define VALUES_MAX 1000
+#define TREE_ENTRIES_MAX 500
 
 struct view {
     struct kv_inspection inspection;
@@ -238,6 +240,16 @@ static void take_values(void *context, const struct kv_response *response) {
     data_json_print_values(response, view->w);
 }
 
+static void take_version(void *context, const struct kv_response *response) {
+    struct view *view = context;
+    data_json_print_version(response->inspected, view->w);
+}
+
+static void take_tree(void *context, const struct kv_response *response) {
+    struct view *view = context;
+    data_json_print_tree(response, view->w);
+}
+
 /* False: no view has this name. */
 static bool make_request(const struct debug_query *query, struct view *view,
                          struct question *question) {
@@ -247,11 +259,54 @@ static bool make_request(const struct debug_query *query, struct view *view,
         question->take = take_values;
         return find_range(&view->range, query->prefix, (struct bytes){0}, &question->request);
     }
+    if (strcmp(query->view, "tree") == 0) {
+        question->request = (struct kv_request){.operation = KV_SCAN,
+                                                .is_stale = true,
+                                                .key = query->start,
+                                                .prefix = query->prefix,
+                                                .delimiter = bytes_of_text("/"),
+                                                .is_keys_only = true,
+                                                .limit = TREE_ENTRIES_MAX};
+        question->take = take_tree;
+        return true;
+    }
+    if (strcmp(query->view, "version") == 0) {
+        view->inspection = (struct kv_inspection){.kind = KV_INSPECT_VERSIONS,
+                                                  .prefix = query->prefix,
+                                                  .limit = 1,
+                                                  .before = query->before};
+        question->request = kv_inspection_request(&view->inspection, true);
+        question->take = take_version;
+        return true;
+    }
     if (!read_query(query, &view->inspection))
         return false;
     question->request = kv_inspection_request(&view->inspection, true);
     question->take = take_inspected;
     return true;
+}
+
+static void take_searched(void *context, const struct kv_response *response) {
+    key_search_take(context, response);
+}
+
+/* A failure after the first scan ends the search early. It shows when the page continues. */
+static enum status search(struct server *s, const struct debug_client *client,
+                          const struct debug_query *query, struct question *question,
+                          struct text_writer *w) {
+    const struct kv_caller caller = question->request.caller;
+    const uint64_t deadline_ms = clock_ms() + KEY_SEARCH_MS_MAX;
+    struct key_search state;
+    enum status status = STATUS_OK;
+    key_search_init(&state, query, w);
+    do {
+        *question = (struct question){.request = key_search_request(&state),
+                                      .take = take_searched,
+                                      .context = &state};
+        question->request.caller = caller;
+        status = ask_as_user(s, client, query->prefix, question);
+    } while (status == STATUS_OK && key_search_goes_on(&state) && clock_ms() < deadline_ms);
+    return key_search_finish(&state) ? STATUS_OK : status;
 }
 
 static int fail(struct text_writer *w, int code, const char *text) {
@@ -264,12 +319,16 @@ int server__inspect(void *context, const struct debug_client *client,
     struct auth_login login;
     struct view view = {.w = w};
     struct question question = {.context = &view};
-    if (!make_request(query, &view, &question))
-        return fail(w, 400, "view must be usage, locks, leases, values or versions\n");
+    bool is_search = strcmp(query->view, "search") == 0;
+    if (!is_search && !make_request(query, &view, &question))
+        return fail(w, 400,
+                    "view must be tree, search, version, versions, values, readable, usage, locks "
+                    "or leases\n");
     enum status status = log_in(context, client, &login);
     question.request.caller = login.caller;
     if (status == STATUS_OK)
-        status = ask_as_user(context, client, query->prefix, &question);
+        status = is_search ? search(context, client, query, &question, w)
+                           : ask_as_user(context, client, query->prefix, &question);
     if (status == STATUS_OK)
         return 200;
     if (question.problem == KV_PROBLEM_PERMISSION_DENIED)

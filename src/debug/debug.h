@@ -19,7 +19,7 @@
  * They need DEBUG_KEYS, or a request from debug_submit():
  *
  *     /debug/keys?prefix=P&after=K   up to 64 keys that begin with P, after K, both percent-encoded
- *     /debug/data?view=V&prefix=P    usage, locks, leases, or a key's versions (docs/http.md)
+ *     /debug/data?view=V&prefix=P    folders, versions, usage, locks and more (docs/http.md)
  *
  * Once authentication is enabled, they answer 401 or 403 without a name and a password that
  * may read them, as browsers do after asking for both.
@@ -167,6 +167,8 @@ struct debug_client {
 struct debug_query {
     const char *view;
     struct bytes prefix; /* at most KEY_BYTES_MAX bytes */
+    struct bytes start;  /* likewise; where a listing or a search continues */
+    struct bytes text;   /* likewise; what a search looks for */
     int64_t before;      /* a revision; 0: not given */
 };
 

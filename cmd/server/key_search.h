@@ -1,0 +1,42 @@
+/* /debug/data?view=search: finds keys by a part of their name, in either case of ASCII letters.
+ *
+ * Names have no index, so a search scans them in order. It ends early at a number of matches, or
+ * after some time, and then tells where to continue. The caller runs the scans. */
+#ifndef PHALANX_SERVER_KEY_SEARCH_H
+#define PHALANX_SERVER_KEY_SEARCH_H
+
+#include "base/json.h"
+#include "debug/debug.h"
+#include "kv/kv.h"
+
+/* No scan starts later. `phalanx dashboard` gets no status during a search. */
+#define KEY_SEARCH_MS_MAX 1000
+
+struct key_search {
+    struct bytes prefix;
+    uint8_t text[KEY_BYTES_MAX]; /* in lower case */
+    size_t text_len;
+    uint8_t next[KEY_BYTES_MAX]; /* the first key that was not examined */
+    size_t next_len;             /* 0 after a scan: no key is left */
+    uint8_t delimiter[KEY_BYTES_MAX];
+    uint64_t scanned_count;
+    size_t match_count;
+    bool has_begun; /* a scan has succeeded, and `json` is open */
+    struct json json;
+};
+
+/* Borrows the query's prefix and `w`. */
+void key_search_init(struct key_search *search, const struct debug_query *query,
+                     struct text_writer *w);
+
+/* The next scan, which borrows from the search. Pass its response to key_search_take(). */
+struct kv_request key_search_request(const struct key_search *search);
+void key_search_take(struct key_search *search, const struct kv_response *response);
+
+/* After a scan: whether keys are left, and no limit on keys or matches is reached. */
+bool key_search_goes_on(const struct key_search *search);
+
+/* Completes the JSON. False: no scan has succeeded, and nothing was written. */
+bool key_search_finish(struct key_search *search);
+
+#endif
