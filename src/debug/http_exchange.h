@@ -16,6 +16,7 @@ struct http_output {
 
 struct http_exchange {
     const struct mg_request_info *request;
+    struct mg_connection *connection; /* NULL: the request was submitted */
     const struct node_viewer *viewer; /* NULL: the request arrived on the HTTP port */
     struct http_output output;
     void *stream; /* the handler's state, malloc'd; NULL: the response is not a stream */

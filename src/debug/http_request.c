@@ -1,4 +1,4 @@
-/* Accessors for a request's method, path, query and headers. */
+/* Accessors for a request's method, path, query, headers and body. */
 #include "debug/http_exchange.h"
 #include "debug/origin.h"
 
@@ -17,6 +17,27 @@ bool http__is_allowed(const struct mg_request_info *request) {
 
 bool http_is_head(const struct http_exchange *exchange) {
     return has_method(exchange->request, "HEAD");
+}
+
+bool http_is_post(const struct http_exchange *exchange) {
+    return has_method(exchange->request, "POST");
+}
+
+bool http_read_body(struct http_exchange *exchange, uint8_t *buffer, size_t capacity,
+                    struct bytes *ret_body) {
+    CHECK(exchange->connection != NULL);
+    long long expected = exchange->request->content_length;
+    if (expected < 0 || (unsigned long long)expected > capacity)
+        return false;
+    size_t len = 0;
+    while (len < (size_t)expected) {
+        int got = mg_read(exchange->connection, buffer + len, (size_t)expected - len);
+        if (got <= 0)
+            return false;
+        len += (size_t)got;
+    }
+    *ret_body = bytes_of(buffer, len);
+    return true;
 }
 
 bool http_is_submitted(const struct http_exchange *exchange) {

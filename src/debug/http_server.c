@@ -1,5 +1,5 @@
 /* civetweb: our own build of it, with IPv6, without TLS, CGI and files. Connections are not kept
- * alive, and bodies are not read. */
+ * alive, and a body is read only if the handler asks for it. */
 #include "debug/http_parking.h"
 
 #include "base/bounds.h"
@@ -71,9 +71,12 @@ static void finish(struct mg_connection *connection, struct http_exchange *excha
 
 /* Gets every request before civetweb does. A nonzero result tells civetweb that it is handled. */
 static int on_request(struct mg_connection *connection) {
-    struct http_exchange exchange = {.request = mg_get_request_info(connection)};
-    if (http__is_allowed(exchange.request))
-        handle(server_of(connection), &exchange);
+    struct http_server *server = server_of(connection);
+    struct http_exchange exchange = {.request = mg_get_request_info(connection),
+                                     .connection = connection};
+    if (http__is_allowed(exchange.request) ||
+        (server->config.accepts_post && http_is_post(&exchange)))
+        handle(server, &exchange);
     else
         http_respond_text(&exchange, 405, "only GET and HEAD are allowed\n");
     finish(connection, &exchange);

@@ -1,4 +1,4 @@
-/* Serves GET and HEAD with civetweb, for the debug port and for `phalanx dashboard`.
+/* Serves HTTP with civetweb, for the debug port and for `phalanx dashboard`.
  *
  * Handlers write their responses to memory. A connection has one of the few workers only while its
  * handler runs, so slow clients and open streams cannot keep a probe waiting (http_parking.h). */
@@ -36,6 +36,12 @@ const char *http_client(const struct http_exchange *exchange);
 
 bool http_header_has(const struct http_exchange *exchange, const char *name, const char *part);
 bool http_is_head(const struct http_exchange *exchange);
+bool http_is_post(const struct http_exchange *exchange);
+
+/* Reads the body of a POST into `buffer`. The worker waits for the client meanwhile, so check first
+ * who that is. False: the body has no Content-Length, does not fit, or did not arrive in full. */
+MUST_USE bool http_read_body(struct http_exchange *exchange, uint8_t *buffer, size_t capacity,
+                             struct bytes *ret_body);
 
 /* Whether the request was submitted without an HTTP connection (http_submit.h). */
 bool http_is_submitted(const struct http_exchange *exchange);
@@ -80,6 +86,7 @@ typedef void http_handler(void *context, struct http_exchange *exchange);
 
 struct http_server_config {
     const char *address; /* host:port; "[::]:8080" is dual-stack; port 0: a free one */
+    bool accepts_post;   /* otherwise only GET and HEAD reach on_request() */
     void *context;
     http_handler *on_request; /* called on several threads concurrently */
     /* Optional: whether on_request() may block on this request. Only some workers may block. */

@@ -2,11 +2,14 @@
  *
  * Other users of this machine, and web pages in its browser, can reach a loopback port. So every
  * path begins with a random token. A cookie would not do: browsers send it to all ports of a
- * host. */
+ * host.
+ *
+ * With -edit, a POST changes a key (dashboard_edit.h). It never reaches the node's pages. */
 #include "auth/auth.h"
 #include "base/address.h"
 #include "base/text.h"
 #include "debug/http_server.h"
+#include "phalanx/admin/dashboard_edit.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/ignored_signal.h"
@@ -27,6 +30,7 @@ struct dashboard {
     char prefix[sizeof "/" + 32]; /* the slash and the token */
     pthread_mutex_t mutex;        /* protects `caller` */
     struct cli_caller *caller;
+    struct cli_dashboard_editor *editor; /* NULL without -edit */
 };
 
 struct fetch {
@@ -63,6 +67,21 @@ static void put_request(const struct http_exchange *exchange, const char *path,
     text_put(w, "\r\n");
 }
 
+/* Adds a header after the status line, from which the page learns whether it can edit. */
+static void pass_on(const struct dashboard *dashboard, struct http_exchange *exchange,
+                    struct bytes response) {
+    const uint8_t *newline = response.len > 0 ? memchr(response.data, '\n', response.len) : NULL;
+    if (newline == NULL) {
+        http_respond_text(exchange, 502, "the server sent an empty response\n");
+        return;
+    }
+    size_t line_len = (size_t)(newline - response.data) + 1;
+    http_write(exchange, bytes_of(response.data, line_len));
+    http_write(exchange, bytes_of_text(dashboard->editor ? "Phalanx-Editing: on\r\n"
+                                                         : "Phalanx-Editing: off\r\n"));
+    http_write(exchange, bytes_of(newline + 1, response.len - line_len));
+}
+
 static void relay(struct dashboard *dashboard, struct http_exchange *exchange, const char *path) {
     char request[HTTP_HEAD_BYTES_MAX];
     struct text_writer w = text_writer_of(request, sizeof request);
@@ -74,10 +93,21 @@ static void relay(struct dashboard *dashboard, struct http_exchange *exchange, c
     struct fetch fetch = {.request = bytes_of(request, w.len)};
     CHECK(pthread_mutex_lock(&dashboard->mutex) == 0);
     if (cli_caller_read(dashboard->caller, "dashboard", true, attempt, &fetch) == CLI_EXIT_OK)
-        http_write(exchange, fetch.response);
+        pass_on(dashboard, exchange, fetch.response);
     else
         http_respond_text(exchange, 502, "no server responded; `phalanx dashboard` prints why\n");
     CHECK(pthread_mutex_unlock(&dashboard->mutex) == 0);
+}
+
+/* Browsers send Origin with every POST, and on_request() has refused those of other sites. */
+static void edit(struct dashboard *dashboard, struct http_exchange *exchange, const char *path) {
+    if (dashboard->editor == NULL)
+        http_respond_text(exchange, 405,
+                          "this dashboard is read-only; run `phalanx dashboard -edit`\n");
+    else if (http_header(exchange, "Origin") == NULL)
+        http_respond_text(exchange, 403, "a write needs the Origin header of this page\n");
+    else
+        cli_dashboard_editor_serve(dashboard->editor, exchange, path);
 }
 
 static void on_request(void *context, struct http_exchange *exchange) {
@@ -86,11 +116,13 @@ static void on_request(void *context, struct http_exchange *exchange) {
     struct bytes prefix = bytes_of_text(dashboard->prefix);
     if (http_refuse_other_sites(exchange, ""))
         return;
-    if (auth_secrets_are_equal(bytes_of(path, strnlen(path, prefix.len)), prefix) &&
-        path[prefix.len] == '/')
-        relay(dashboard, exchange, path + prefix.len);
-    else
+    if (!auth_secrets_are_equal(bytes_of(path, strnlen(path, prefix.len)), prefix) ||
+        path[prefix.len] != '/')
         http_respond_text(exchange, 403, "open the whole URL that `phalanx dashboard` printed\n");
+    else if (http_is_post(exchange))
+        edit(dashboard, exchange, path + prefix.len);
+    else
+        relay(dashboard, exchange, path + prefix.len);
 }
 
 /* ---- The command ----------------------------------------------------------------------------- */
@@ -119,17 +151,26 @@ static enum cli_exit check_access(struct cli_caller *caller) {
     return end;
 }
 
-static enum cli_exit serve(void *context, struct cli_caller *caller) {
-    struct dashboard *dashboard = context;
+/* The page comes from the server, and has an editor since the version that added the view "tree". */
+static enum cli_exit check_editor(struct cli_caller *caller) {
+    const struct bytes unknown_view = bytes_of_text("HTTP/1.1 400");
+    struct fetch fetch = {.request = bytes_of_text("HEAD /debug/data?view=tree HTTP/1.1\r\n\r\n")};
+    enum cli_exit end = cli_caller_read(caller, "dashboard", true, attempt, &fetch);
+    struct bytes start = bytes_of(fetch.response.data, least(fetch.response.len, unknown_view.len));
+    if (end != CLI_EXIT_OK || !bytes_equal(start, unknown_view))
+        return end;
+    cli_error("dashboard: -edit needs a server of version 2.10 or later, and this one is older; "
+              "name an upgraded node with -addr, or use `phalanx edit KEY`");
+    return CLI_EXIT_ERROR;
+}
+
+static enum cli_exit listen_until_stopped(struct dashboard *dashboard) {
     const struct http_server_config config = {.address = dashboard->address,
+                                              .accepts_post = true,
                                               .context = dashboard,
                                               .on_request = on_request};
     char reason[HTTP_REASON_BYTES_MAX];
     struct http_server *server = NULL;
-    enum cli_exit end = check_access(caller);
-    if (end != CLI_EXIT_OK)
-        return end;
-    dashboard->caller = caller;
     if (http_server_new(&config, reason, &server) != STATUS_OK) {
         cli_error("dashboard: cannot listen on %s: %s", dashboard->address, reason);
         return CLI_EXIT_ERROR;
@@ -139,6 +180,21 @@ static enum cli_exit serve(void *context, struct cli_caller *caller) {
         CHECK(sigwait(&dashboard->stops, &(int){0}) == 0);
     http_server_free(server);
     return CLI_EXIT_OK;
+}
+
+static enum cli_exit serve(void *context, struct cli_caller *caller) {
+    struct dashboard *dashboard = context;
+    const struct cli_flags *flags = dashboard->invocation->flags;
+    enum cli_exit end = check_access(caller);
+    if (end == CLI_EXIT_OK && flags->is_editing)
+        end = check_editor(caller);
+    if (end != CLI_EXIT_OK)
+        return end;
+    dashboard->caller = caller;
+    dashboard->editor = flags->is_editing ? cli_dashboard_editor_new(caller, flags) : NULL;
+    end = listen_until_stopped(dashboard);
+    cli_dashboard_editor_free(dashboard->editor);
+    return end;
 }
 
 static bool is_loopback(const char *host) {

@@ -1,0 +1,31 @@
+/* The writes of `phalanx dashboard -edit`. Each is a compare-and-swap with the user's credentials:
+ *
+ *     POST /edit/put?key=K&revision=R            the body is the new value, and must be text
+ *     POST /edit/delete?key=K&revision=R
+ *     POST /edit/restore?key=K&revision=R&at=A   the new value is the one that K had at revision A
+ *
+ * R is the key's modification revision as the user saw it, or 0 if the key did not exist. An
+ * existing key keeps its lease, and a deleted key is restored with its old one.
+ *
+ * The status is 200 if the key was changed, and 409 if it is no longer at revision R. Both have the
+ * body {"revision": N}, the store's revision afterward. Other responses are a line of text. After
+ * 504, the write may have been applied. */
+#ifndef PHALANX_CLI_DASHBOARD_EDIT_H
+#define PHALANX_CLI_DASHBOARD_EDIT_H
+
+#include "debug/http_server.h"
+#include "phalanx/client/caller.h"
+
+struct cli_dashboard_editor;
+
+/* The editor has its own connection, so a write that waits for a leader does not stop the page's
+ * reads. It borrows the credentials of `first`. Never returns NULL. */
+struct cli_dashboard_editor *cli_dashboard_editor_new(const struct cli_caller *first,
+                                                      const struct cli_flags *flags);
+void cli_dashboard_editor_free(struct cli_dashboard_editor *editor);
+
+/* Responds to a POST whose token and origin were checked. Any thread may call it. */
+void cli_dashboard_editor_serve(struct cli_dashboard_editor *editor, struct http_exchange *exchange,
+                                const char *path);
+
+#endif
