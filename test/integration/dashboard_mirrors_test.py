@@ -48,7 +48,7 @@ def many_hosts_fold_into_one_line_with_their_age(story):
     put_reports(node, [f"tls/web-{n}" for n in range(5)], "rejected", verdict_at_ms=at_ms, output="exit status 1")
     wait_for_text(browser, "62 hosts, 5 failed, 57 loaded")
     expect(browser.evaluate(ROWS) == 3 and browser.text("#mirrors td[data-name=age]").startswith("3 h "))
-    expect(browser.evaluate("document.querySelector('#keys-table td').getBoundingClientRect().bottom < innerHeight"))
+    expect(browser.evaluate("document.querySelector('#folders-table td').getBoundingClientRect().bottom < innerHeight"))
     browser.evaluate("document.getElementById('mirrors-toggle').click()")
     expect(browser.evaluate(ROWS) == 67)
 

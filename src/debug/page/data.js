@@ -1,45 +1,43 @@
-// The data tab: a folder or a key, as this node has it. Each of its panels is { ids, url(place), show(body,
-// place) }, where show() returns the note below it, or null to hide the panel. A panel with isAllowed(place, readable)
-// is left out for users who may not read its keys.
+// The data tab: a tree of the keys, beside the panels of the selected folder or key, as this node has them.
+//
+// A panel is { ids, url(place), show(body, place) }, where show() returns the note below it, or null to hide the panel.
+// A panel with isAllowed(place, readable) is left out for users who may not read its keys.
 
+import { createActions } from './actions.js';
 import { byId, element, setAttributes, setText } from './dom.js';
+import { createEditor } from './editor.js';
 import { createFolders } from './folders.js';
 import { clock, iso } from './format.js';
-import { createKeys } from './keys.js';
 import { createLeases, createLocks } from './locks.js';
 import { createMirrors, createMirrorsAlert } from './mirrors.js';
-import { folderEnds, folderLink, hexOfName, keyLink, nameOfHex, readPlace } from './names.js';
+import { folderLink, foldersOf, keyLink, nameOfHex, readPlace } from './names.js';
+import { createOutcome } from './outcome.js';
+import { fetchBody, fetchVersionAfter, session } from './requests.js';
+import { createSearch } from './search.js';
+import { createTree } from './tree.js';
+import { createValue } from './value.js';
 import { createVersions } from './versions.js';
 
-// Every load scans the prefix, so only a store with few versions is followed automatically.
+// Usage and locks need a scan of the whole folder. They follow changes only in a store with few versions, and in a
+// very large one they are loaded only on request.
 const FOLLOWED_VERSIONS_MAX = 10000;
+const SCANNED_VERSIONS_MAX = 500000;
 
-// Reports are cheap to read, so a larger store still follows them, at this interval.
-const MIRRORS_PAUSE_MS = 5000;
-
-// The overview must not ask for a password. `phalanx dashboard` logs in by itself, and its path is a token.
-let isLoggedIn = /^\/[0-9a-f]{32}\//.test(location.pathname);
-
-async function fetchBody(url) {
-  const response = await fetch(url, { cache: 'no-store' });
-  if (response.status === 401) isLoggedIn = false;
-  if (!response.ok) throw new Error((await response.text()).trim());
-  return response.json();
-}
+// While the store changes, the tab waits this many times as long as its last load took, before the next one.
+const PAUSE_FACTOR = 4;
 
 function showCrumbs({ hex, isKey }) {
-  const ends = [...new Set([0, ...folderEnds(hex), hex.length])];
+  const ends = [...new Set([0, ...foldersOf(hex).map((folder) => folder.length), hex.length])];
   byId('crumbs').replaceChildren(...ends.map((end, i) => element(
     'a',
     { href: isKey && end === hex.length ? null : folderLink(hex.slice(0, end)) },
     i === 0 ? 'All keys' : nameOfHex(hex.slice(ends[i - 1], end)),
   )));
-  byId('keys-prefix').value = nameOfHex(hex);
 }
 
 const linkOf = ({ key_hex: hex, is_prefix: isPrefix }) => (isPrefix ? folderLink(hex) : keyLink(hex));
 
-// Lists what a user without access to all keys may read. Returns the link to the first of it, or else null.
+// Lists what a user without access to all keys may read.
 function showReadable(readable) {
   const isRestricted = readable[0]?.key_hex !== '';
   byId('readable').hidden = !isRestricted;
@@ -47,7 +45,6 @@ function showReadable(readable) {
     readable.length > 0 ? 'This user may read:' : 'This user may not read any key.',
     ...readable.map((span) => element('a', { href: linkOf(span) }, nameOfHex(span.key_hex))),
   );
-  return isRestricted && readable.length > 0 ? linkOf(readable.find((span) => span.is_prefix) ?? readable[0]) : null;
 }
 
 // The tab reads this node's own copy, in which no lease expires without a leader.
@@ -72,63 +69,96 @@ function showNote({ ids }, text, hasBody) {
   setText(byId(`${ids[0]}-note`), text ?? '');
 }
 
+const mayReadAll = ({ hex }, readable) => readable.some((span) => span.is_prefix && hex.startsWith(span.key_hex));
+
+function showAsOf(revision) {
+  const nowMs = Date.now();
+  setText(byId('data-as-of'), `revision ${revision}, loaded at ${clock(nowMs)}`);
+  byId('data-as-of').dateTime = iso(nowMs);
+}
+
 // Calls leftTab() when the overview is shown again.
 export function createData(leftTab) {
-  const [folders, locks, leases, versions] = [createFolders(), createLocks(), createLeases(), createVersions()];
+  const editor = createEditor({ changed: () => lists.forEach((list) => list.draw()), saved: onSaved });
+  const actions = createActions(editor);
+  const [tree, search] = [createTree(editor.hasDraft), createSearch(editor.hasDraft)];
+  const lists = [tree, search];
+  const report = createOutcome(showWrite);
+  const value = createValue((hex, version, revision) => {
+    actions.see(version);
+    editor.see(hex, version, revision);
+  });
+  const versions = createVersions(actions.restore);
+  const [folders, locks, leases] = [createFolders(), createLocks(), createLeases()].map((panel) => ({ ...panel, isScan: true, isAllowed: mayReadAll }));
   const mirrors = createMirrors(() => ({ nowMs: status.as_of_ms, isStale: hasFailed || !status.verdicts.serves_reads.ok }));
   const updateAlert = createMirrorsAlert(fetchBody);
-  const keys = createKeys((after) => {
-    place = { ...place, after };
-    load([keys]);
-  });
   let place = null;
   let status = null;
+  let readable = null; // the spans of keys that the user may read
   let shown = null; // the state of the store when it was loaded; null: nothing is
-  let isIdle = false; // and the last load succeeded. A failed one may have asked for a password
   let hasFailed = false; // the last load
-  let loadedAtMs = 0;
+  let dueAtMs = Infinity; // the earliest time for the next automatic load
   let newest = 0; // of the loads; an older one stops
 
   const stateOf = ({ store }) => `${store.revision} ${store.compact_revision} ${store.leases}`;
 
-  function panelsHere() {
-    if (place.isKey) return [versions];
-    return place.hex === '' ? [keys, mirrors, folders, locks, leases] : [keys, mirrors, folders, locks];
+  // The panels that scan are included if the store has at most so many versions.
+  function panelsHere(versionsMax) {
+    if (place.isKey) return [value, versions];
+    if (status.store.versions > versionsMax) return [mirrors];
+    return place.hex === '' ? [mirrors, folders, locks, leases] : [mirrors, folders, locks];
   }
 
-  // One request at a time, so that the status gets through between them.
-  async function load(panels = panelsHere()) {
+  async function loadReadable() {
+    ({ readable } = await fetchBody('debug/data?view=readable'));
+    if (status.protections.authentication) session.isLoggedIn = true;
+    byId('explorer').hidden = false;
+    showReadable(readable);
+    showAsOf(status.store.revision);
+    actions.draw();
+  }
+
+  async function loadPanel(panel, number) {
+    if (number !== newest || panel.isAllowed?.(place, readable) === false) return null;
+    const { body, error } = await fetchBody(panel.url(place)).then((body) => ({ body }), (error) => ({ error }));
+    if (number !== newest) return null;
+    if (error) {
+      showNote(panel, `Failed to load: ${error.message}.`, false);
+      return error;
+    }
+    const note = panel.show(body, place);
+    const isFollowed = !panel.isScan || status.store.versions <= FOLLOWED_VERSIONS_MAX;
+    showNote(panel, isFollowed ? note : `${note} As of revision ${body.revision}; Refresh updates this.`.trim(), true);
+    if (body.revision) showAsOf(body.revision);
+    return null;
+  }
+
+  // One request at a time, so that the status gets through between them. What the user waits for comes first.
+  async function load(versionsMax, isRefresh) {
     newest += 1;
     const number = newest;
-    shown = stateOf(status);
-    isIdle = false;
-    hasFailed = false;
-    loadedAtMs = performance.now();
-    const { readable } = await fetchBody('debug/data?view=readable').catch(() => ({})); // the first panel reports a failure
+    const beganAtMs = performance.now();
+    const state = stateOf(status);
+    const { isKey } = place;
+    const panels = panelsHere(versionsMax);
+    shown ??= state;
+    dueAtMs = Infinity;
+    const failure = (isRefresh || readable === null) && await loadReadable().catch((error) => error);
     if (number !== newest) return;
-    if (readable && status.protections.authentication) isLoggedIn = true;
-    const start = readable && showReadable(readable);
-    if (start && place.hex === '') {
-      location.replace(start);
-      return;
+    byId('data-failed').hidden = !failure;
+    setText(byId('data-failed'), failure ? `Failed to load: ${failure.message}.` : '');
+    const errors = failure ? [failure] : [];
+    if (!failure) {
+      const loadTree = () => (isRefresh ? tree.refresh() : tree.reveal());
+      const steps = panels.map((panel) => () => loadPanel(panel, number));
+      for (const step of isKey ? [...steps, loadTree] : [loadTree, ...steps]) errors.push(await step());
     }
-    for (const panel of panels) {
-      if (readable && panel.isAllowed?.(place, readable) === false) continue;
-      const result = await fetchBody(panel.url(place)).then((body) => ({ body }), (error) => ({ error }));
-      if (number !== newest) return;
-      if (result.error) {
-        showNote(panel, `Failed to load: ${result.error.message}.`, false);
-        hasFailed = true;
-        if (panel === panels[0]) return; // the others would fail alike
-        continue;
-      }
-      showNote(panel, panel.show(result.body, place), true);
-      if (!result.body.revision) continue;
-      const nowMs = Date.now();
-      setText(byId('data-as-of'), `revision ${result.body.revision}, loaded at ${clock(nowMs)}`);
-      byId('data-as-of').dateTime = iso(nowMs);
-    }
-    isIdle = !hasFailed;
+    if (number !== newest) return;
+    if (isRefresh) shown = state;
+    hasFailed = errors.some(Boolean) || (hasFailed && !isRefresh);
+    byId('scan').hidden = isKey || Boolean(failure) || !byId('folders').hidden || !mayReadAll(place, readable);
+    // A refused request is not repeated: the browser would ask for a password again, and the audit log would fill.
+    if (!errors.some((error) => [401, 403].includes(error?.status))) dueAtMs = performance.now() + PAUSE_FACTOR * (performance.now() - beganAtMs);
   }
 
   function update() {
@@ -136,40 +166,64 @@ export function createData(leftTab) {
     byId('data-off').hidden = status.key_browser;
     byId('location').hidden = !status.key_browser;
     if (!status.key_browser) return;
-    if (shown === null) showNote(panelsHere()[0], 'Loading\u2026', false);
     showStaleness(status);
     mirrors.redraw();
-    const hasChanged = isIdle && shown !== stateOf(status);
-    if (shown === null || (hasChanged && status.store.versions <= FOLLOWED_VERSIONS_MAX)) load();
-    else if (hasChanged && !byId('mirrors').hidden && performance.now() - loadedAtMs >= MIRRORS_PAUSE_MS) load([mirrors]);
+    if (shown === null) load(SCANNED_VERSIONS_MAX, false);
+    else if (performance.now() >= dueAtMs && (hasFailed || shown !== stateOf(status))) load(FOLLOWED_VERSIONS_MAX, true);
+  }
+
+  // Shows the written version at once, and the rest when this node has applied it.
+  async function showWrite(hex, version) {
+    value.noteWrite(hex, version);
+    newest += 1;
+    dueAtMs = Infinity;
+    if (place?.isKey && place.hex === hex) showNote(value, value.show({ revision: 0 }, place), true);
+    await fetchVersionAfter(hex, version.revision);
+    if (place) await load(FOLLOWED_VERSIONS_MAX, true);
+    await tree.reveal();
+    search.repeat();
+  }
+
+  function onSaved(change) {
+    report(change);
+    if (change.wasInSight && place && location.hash !== keyLink(change.hex)) {
+      history.pushState(null, '', keyLink(change.hex));
+      follow();
+    }
+    if (change.wasInSight) byId('crumbs').focus();
+    showWrite(change.hex, change.after);
+  }
+
+  function enter(wasOpen) {
+    showCrumbs(place);
+    byId('data').classList.toggle('has-key', place.isKey);
+    editor.select(place.isKey ? keyLink(place.hex) : folderLink(place.hex));
+    actions.select(place);
+    lists.forEach((list) => list.select(place));
+    // The link that was followed may be gone or hidden now, and the keyboard's focus with it.
+    const keepsFocus = document.activeElement.closest('#explorer, #editor') && document.activeElement.offsetParent !== null;
+    if (wasOpen && !keepsFocus) byId('crumbs').focus();
+    window.scrollTo(0, 0);
+    if (status?.key_browser && shown !== null) load(SCANNED_VERSIONS_MAX, false);
+    else update();
   }
 
   function follow() {
     const wasOpen = place !== null;
     place = readPlace(location.hash);
-    shown = null;
     newest += 1;
-    [mirrors, folders, locks, leases, versions, keys].flatMap(({ ids }) => ids).forEach((id) => { byId(id).hidden = true; });
+    ['scan', ...[mirrors, folders, locks, leases, value, versions].flatMap(({ ids }) => ids)].forEach((id) => { byId(id).hidden = true; });
     showTab(place !== null);
     if (place) {
-      showCrumbs(place);
-      // The link that was followed is gone or hidden now, and the keyboard's focus with it.
-      if (wasOpen && !byId('keys-form').contains(document.activeElement)) byId('crumbs').focus();
-      window.scrollTo(0, 0);
-      update();
+      enter(wasOpen);
     } else if (wasOpen) {
       leftTab();
       byId(location.hash.slice(1))?.scrollIntoView();
     }
   }
 
-  byId('keys-form').addEventListener('submit', (event) => {
-    event.preventDefault();
-    const link = folderLink(hexOfName(byId('keys-prefix').value));
-    if (link === location.hash) follow();
-    else location.hash = link;
-  });
-  byId('data-refresh').addEventListener('click', () => load());
+  byId('data-refresh').addEventListener('click', () => load(byId('folders').hidden ? SCANNED_VERSIONS_MAX : Infinity, true).then(search.repeat));
+  byId('scan-start').addEventListener('click', () => load(Infinity, false));
   window.addEventListener('hashchange', follow);
   follow();
 
@@ -177,7 +231,8 @@ export function createData(leftTab) {
     isOpen: () => place !== null,
     show(newStatus) {
       status = newStatus;
-      if (!place && status.key_browser && (isLoggedIn || !status.protections.authentication)) updateAlert(status.store.revision);
+      if (!place && status.key_browser && (session.isLoggedIn || !status.protections.authentication)) updateAlert(status.store.revision);
+      actions.draw();
       update();
     },
   };

@@ -5,6 +5,8 @@ const PAIRS_MAX = 1 << 20;
 
 const wordsOf = (text) => text.match(/[\p{L}\p{N}_]+|\\x[0-9a-f]{2}|./gsu) ?? [];
 
+export const linesOf = (text) => text.match(/[^\n]*\n|[^\n]+/g) ?? [];
+
 // By their longest common subsequence.
 function align(old, now, add) {
   const width = now.length + 1;
@@ -25,9 +27,9 @@ function align(old, now, add) {
   }
 }
 
-// Parts { kind: 'same', 'del' or 'ins', text }, in order.
-export function diffOf(oldText, newText) {
-  const [old, now] = [wordsOf(oldText), wordsOf(newText)];
+// Parts { kind: 'same', 'del' or 'ins', text }, in order. `split` may be linesOf, to compare whole lines.
+export function diffOf(oldText, newText, split = wordsOf) {
+  const [old, now] = [split(oldText), split(newText)];
   const parts = [];
   function add(kind, text) {
     if (parts.at(-1)?.kind === kind) parts.at(-1).text += text;

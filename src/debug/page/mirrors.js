@@ -7,7 +7,7 @@ import { createTable } from './table.js';
 
 const REPORTS = hexOfName('.phalanx-mirrors/');
 
-// More rows would push the keys off the screen, so the note below the table sums up the rest.
+// More rows would push the other panels off the screen, so the note below the table sums up the rest.
 const FOLDED_ROWS_MAX = 3;
 
 // The table lists failures first.

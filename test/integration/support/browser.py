@@ -178,12 +178,16 @@ class Browser:
         self._call("Network.setCacheDisabled", {"cacheDisabled": bool(patterns)})
         self._call("Network.setBlockedURLs", {"urls": list(patterns)})
 
-    def press(self, key, code, number):
+    def press(self, key, code, number, control=False):
         """A key, as from a keyboard."""
-        told = {"key": key, "code": code, "windowsVirtualKeyCode": number}
+        told = {"key": key, "code": code, "windowsVirtualKeyCode": number, "modifiers": 2 if control else 0}
         typed = {"text": "\r"} if key == "Enter" else {}
         self._call("Input.dispatchKeyEvent", {"type": "keyDown", **told, **typed})
         self._call("Input.dispatchKeyEvent", {"type": "keyUp", **told})
+
+    def type(self, text):
+        """Replaces the selection in the field that has the focus."""
+        self._call("Input.insertText", {"text": text})
 
     def screenshot(self, path, whole=True):
         """As PNG. `whole`: down to the page's end."""

@@ -1,0 +1,300 @@
+// Creates, edits, deletes and restores a key. Every change goes through the same steps:
+//
+//   writing ──► reviewing ──► saving ──► done, with an offer to undo (outcome.js)
+//      ▲            │            │
+//      └────────────┴────────────┘ back, a refusal, or a conflict that the user has resolved
+//
+// A draft belongs to a place of the data tab, and lasts until it is saved or discarded. Its `base` is the version that
+// the user saw, and the write succeeds only if the key still has that version. `theirs` is a newer one.
+
+import { createChanges } from './changes.js';
+import { byId, setAttributes, setText } from './dom.js';
+import { formatOf, isBinary, isWholeText, mergeOf, obstacleOf, textOfValue, valueOfText } from './draft.js';
+import { isJson, jsonErrorOf } from './json.js';
+import { folderLink, hexOfName, keyLink, nameOfHex } from './names.js';
+import { describeChange, describeFailure } from './outcome.js';
+import { ABSENT, fetchVersionAfter, modRevisionOf, sendChange } from './requests.js';
+
+/** @typedef {import('./requests.js').Version} Version */
+
+const KEY_BYTES_MAX = 480;
+const VALUE_BYTES_MAX = 256 * 1024; // the most that the page shows in full
+
+const isTyped = (draft) => draft.text !== undefined;
+const hexOf = (draft) => draft.hex ?? hexOfName(draft.name);
+const isSameValue = (a, b) => a.deleted === b.deleted && a.value === b.value && isWholeText(a);
+
+// The version that the draft would write. Encoding replaces half of a surrogate pair, as sending it would.
+function targetOf(draft) {
+  if (!isTyped(draft)) return draft.target;
+  const encoded = new TextEncoder().encode(valueOfText(draft.text, draft.format));
+  return { deleted: false, value: new TextDecoder('utf-8', { ignoreBOM: true }).decode(encoded), value_bytes: encoded.length };
+}
+
+const hasWork = (draft) => isTyped(draft) && draft.text !== draft.firstText;
+
+// Why the draft cannot be saved, or ''.
+function problemOf(draft) {
+  const [hex, target] = [hexOf(draft), targetOf(draft)];
+  if (hex === '' || (hex === draft.folder && target.value === '')) return 'Enter a name for the key.';
+  if (hex.length > 2 * KEY_BYTES_MAX) return `A key has at most ${KEY_BYTES_MAX} bytes.`;
+  if (isBinary(target)) return 'The text contains control characters. Use phalanx put for a binary value.';
+  if (target.value_bytes > VALUE_BYTES_MAX) return 'The value is larger than 256 KiB. Use phalanx put or phalanx edit.';
+  if (draft.format?.jsonStyle && !isJson(draft.text)) {
+    return `This is not a JSON object or array: ${jsonErrorOf(draft.text) || 'it is a single value'}. Correct it, or turn off Indent JSON to save it as typed.`;
+  }
+  return isSameValue(draft.base, target) ? 'Nothing has changed.' : '';
+}
+
+function warningOf(draft) {
+  const name = nameOfHex(hexOf(draft));
+  if (draft.hex === undefined && name.endsWith('/')) return 'The name ends with a slash. Folders need no key of their own.';
+  if (draft.hex === undefined && name !== name.trim()) return 'The name begins or ends with a space.';
+  const wasJson = isTyped(draft) && isJson(textOfValue(draft.base.value, formatOf(draft.base.value)));
+  const error = wasJson && jsonErrorOf(draft.text);
+  return error ? `The value was valid JSON, and no longer is: ${error}.` : '';
+}
+
+function verbOf(draft) {
+  if (!isTyped(draft)) return draft.target.deleted ? 'Delete' : 'Restore';
+  return draft.base.deleted ? 'Create' : 'Save';
+}
+
+function titleOf(draft) {
+  if (draft.at) return `Restore revision ${draft.target.revision}`;
+  if (!isTyped(draft)) return 'Delete this key';
+  if (draft.isReviewing) return `Review ${nameOfHex(hexOf(draft))}`;
+  return draft.hex === undefined ? 'New key' : 'Edit';
+}
+
+function hintOf({ base, format, target }) {
+  const hasLease = !base.deleted && /[^0]/.test(base.lease ?? '') && !target?.deleted;
+  return [
+    format?.jsonStyle && 'The JSON is saved on one line, as before.',
+    format?.isCrlf && 'Lines keep their CRLF endings.',
+    hasLease && 'The key keeps its lease.',
+  ].filter(Boolean).join(' ');
+}
+
+// The draft's text with the other change in it, or null.
+function mergedText(draft) {
+  const { base, theirs, text, format } = draft;
+  if (!isTyped(draft) || base.deleted || theirs.deleted || obstacleOf(theirs)) return null;
+  return mergeOf(textOfValue(base.value, format), text, textOfValue(theirs.value, formatOf(theirs.value)));
+}
+
+function drawConflict(draft) {
+  const { base, theirs } = draft;
+  byId('conflict').hidden = !theirs;
+  if (!theirs) return;
+  const lead = draft.hex === undefined ? 'This key already exists.' : 'This key has changed.';
+  setText(byId('conflict-text'), `${lead} ${describeChange(theirs)} ${isTyped(draft) ? 'Your draft is kept below.' : 'Nothing was written.'}`);
+  byId('conflict-diff').replaceChildren(createChanges(base.value, theirs.value));
+  byId('conflict-merge').hidden = mergedText(draft) === null;
+  byId('conflict-proceed').hidden = isTyped(draft) ? !isWholeText(theirs) : theirs.deleted && draft.target.deleted;
+  setText(byId('conflict-proceed'), isTyped(draft) ? `${theirs.deleted ? 'Create it again' : 'Overwrite it'} with my draft\u2026` : 'Review again');
+}
+
+function drawDraft(draft) {
+  const isWriting = isTyped(draft) && !draft.isReviewing;
+  const isDecisive = draft.isReviewing && !draft.theirs;
+  const warning = isDecisive ? warningOf(draft) : '';
+  setText(byId('editor-title'), titleOf(draft));
+  drawConflict(draft);
+  byId('editor-name-label').hidden = !isWriting || draft.hex !== undefined;
+  byId('editor-text').hidden = !isWriting;
+  if (draft.hex === undefined && byId('editor-name').value !== draft.name) byId('editor-name').value = draft.name;
+  if (isWriting && byId('editor-text').value !== draft.text) byId('editor-text').value = draft.text;
+  if (isWriting) byId('editor-text').rows = Math.min(Math.max(draft.text.split('\n').length + 1, 6), 24);
+  byId('editor-indent-label').hidden = !isWriting || !draft.jsonStyle;
+  byId('editor-indent').checked = Boolean(draft.format?.jsonStyle);
+  byId('editor-diff').replaceChildren(...(isDecisive ? [createChanges(draft.base.value, targetOf(draft).value)] : []));
+  setText(byId('editor-problem'), draft.problem || warning);
+  setText(byId('editor-hint'), hintOf(draft));
+  const verb = draft.isSaving ? 'Saving\u2026' : `${verbOf(draft)}${warning ? ' anyway' : ''}`;
+  setText(byId('editor-next'), draft.isReviewing ? verb : 'Review changes');
+  setAttributes(byId('editor-next'), { hidden: Boolean(draft.theirs), 'aria-disabled': draft.isSaving, 'data-is-danger': draft.target?.deleted });
+  setAttributes(byId('editor-back'), { hidden: !isTyped(draft) || !draft.isReviewing, disabled: draft.isSaving });
+  setText(byId('editor-cancel'), hasWork(draft) ? 'Discard draft' : 'Cancel');
+  byId('editor-cancel').disabled = Boolean(draft.isSaving);
+}
+
+/**
+ * @typedef {object} Change
+ * @property {string} hex
+ * @property {Version} before
+ * @property {Version} after
+ * @property {boolean} isOwn  false: the key was found with the draft's value, and its writer is unknown
+ * @property {boolean} wasInSight  the user has not left the draft's place
+ */
+
+/**
+ * Calls changed() when a draft begins or ends, and saved() after a write.
+ * @param {{changed: () => void, saved: (change: Change) => void}} handlers
+ */
+export function createEditor({ changed, saved }) {
+  const drafts = new Map(); // by the link of their place
+  let link = null;
+  const current = () => drafts.get(link);
+
+  function draw() {
+    byId('editor').hidden = !current();
+    byId('data').classList.toggle('has-draft', Boolean(current()));
+    if (current()) drawDraft(current());
+  }
+
+  // Changes the current draft, and moves the focus to what the user needs next.
+  function step(changes) {
+    const draft = Object.assign(current(), { problem: '' }, changes);
+    draw();
+    const isNaming = draft.hex === undefined && (draft.name === '' || hexOf(draft) === draft.folder);
+    byId(draft.isReviewing ? 'editor-next' : isNaming ? 'editor-name' : 'editor-text').focus();
+  }
+
+  function begin(draft) {
+    if (!drafts.has(draft.link)) drafts.set(draft.link, draft);
+    link = draft.link;
+    changed();
+    step({});
+    byId('editor-text').setSelectionRange(0, 0);
+    byId('editor-text').scrollTop = 0;
+  }
+
+  function end(draft) {
+    drafts.delete(draft.link);
+    draw();
+    changed();
+  }
+
+  function finish(draft, after, isOwn) {
+    end(draft);
+    saved({ hex: hexOf(draft), before: draft.base, after, isOwn, wasInSight: draft.link === link });
+  }
+
+  // Takes note of the key's newest version. A write that was in doubt may turn out to be applied.
+  function compare(draft, version) {
+    if (modRevisionOf(version) === modRevisionOf(draft.base)) draft.theirs = null;
+    else if (draft.wasSent && isSameValue(version, targetOf(draft))) finish(draft, version, false);
+    else Object.assign(draft, { theirs: version, isReviewing: !isTyped(draft), problem: '' });
+  }
+
+  async function save(draft) {
+    const [hex, target] = [hexOf(draft), targetOf(draft)];
+    step({ isSaving: true, wasSent: true });
+    try {
+      const { isConflict, revision } = await sendChange({ hex, base: draft.base, target, at: draft.at });
+      if (isConflict) {
+        const body = await fetchVersionAfter(hex, revision);
+        draft.problem = 'Nothing was written, because the key has changed. This node cannot show that change yet.';
+        if (body) compare(draft, body.version ?? ABSENT);
+      } else {
+        const { deleted, value, value_bytes: size } = target;
+        finish(draft, { revision, deleted, value, value_bytes: size, lease: draft.base.lease }, true);
+      }
+    } catch (error) {
+      draft.problem = `${describeFailure(error)}${isTyped(draft) ? ' Your draft is kept.' : ''}`;
+    }
+    draft.isSaving = false;
+    draw();
+    if (draft === current() && draft.theirs) byId('conflict').focus();
+  }
+
+  function review() {
+    const problem = problemOf(current());
+    step({ problem, isReviewing: problem === '' || !isTyped(current()) });
+  }
+
+  function next() {
+    const draft = current();
+    if (draft.isSaving || draft.theirs) return;
+    if (draft.isReviewing && problemOf(draft) === '') save(draft);
+    else review();
+  }
+
+  function cancel() {
+    end(current());
+    byId('crumbs').focus();
+  }
+
+  function back() {
+    const draft = current();
+    if (draft.isSaving) return;
+    if (isTyped(draft) && draft.isReviewing) step({ isReviewing: false });
+    else if (!hasWork(draft)) cancel();
+  }
+
+  function merge() {
+    const { theirs } = current();
+    const format = formatOf(theirs.value);
+    step({ text: mergedText(current()), base: theirs, theirs: null, format, jsonStyle: format.jsonStyle });
+    review();
+  }
+
+  function overwrite() {
+    step({ base: current().theirs, theirs: null });
+    review();
+  }
+
+  function indent(isOn) {
+    const { text, format, jsonStyle } = current();
+    const newFormat = { ...format, jsonStyle: isOn ? jsonStyle : null };
+    step({ text: textOfValue(valueOfText(text, format), newFormat), format: newFormat });
+  }
+
+  function type(changes) {
+    Object.assign(current(), { problem: '' }, changes);
+    draw();
+  }
+
+  byId('editor-text').addEventListener('input', ({ target }) => type({ text: target.value }));
+  byId('editor-name').addEventListener('input', ({ target }) => type({ name: target.value, base: ABSENT, theirs: null }));
+  byId('editor-name').addEventListener('keydown', (event) => {
+    if (event.key !== 'Enter' || event.isComposing) return;
+    event.preventDefault();
+    byId('editor-text').focus();
+  });
+  byId('editor-indent').addEventListener('change', ({ target }) => indent(target.checked));
+  const actions = { 'editor-next': next, 'editor-back': back, 'editor-cancel': cancel, 'conflict-merge': merge, 'conflict-proceed': overwrite };
+  Object.entries(actions).forEach(([id, action]) => byId(id).addEventListener('click', (event) => {
+    if (event.detail <= 1) action(); // a double click must not skip the review
+  }));
+  byId('editor').addEventListener('keydown', (event) => {
+    const isNext = event.key === 'Enter' && (event.ctrlKey || event.metaKey);
+    if (event.key === 'Enter' && event.repeat && event.target !== byId('editor-text')) event.preventDefault();
+    if (event.repeat || event.isComposing || (!isNext && event.key !== 'Escape')) return;
+    event.preventDefault();
+    (isNext ? next : back)();
+  });
+  window.addEventListener('beforeunload', (event) => [...drafts.values()].some(hasWork) && event.preventDefault());
+
+  function typedDraft(base) {
+    const format = formatOf(base.value);
+    const text = textOfValue(base.value, format);
+    return { base, text, firstText: text, format, jsonStyle: format.jsonStyle };
+  }
+
+  return {
+    hasDraft: (placeLink) => drafts.has(placeLink),
+    // Drafts without any typing end when the user leaves their place.
+    select(placeLink) {
+      const left = current();
+      if (left && placeLink !== link && !hasWork(left) && !left.isSaving) drafts.delete(link);
+      link = placeLink;
+      draw();
+    },
+    see(hex, version, revision) {
+      const draft = drafts.get(keyLink(hex));
+      const isKnown = draft?.theirs?.revision === version.revision;
+      if (!draft || draft.isSaving || isKnown || revision < (draft.theirs ?? draft.base).revision) return;
+      if (!draft.theirs && modRevisionOf(version) === modRevisionOf(draft.base)) return;
+      const hadFocus = draft === current() && document.activeElement === byId('editor-next');
+      compare(draft, version);
+      draw();
+      if (hadFocus) byId('conflict').focus();
+    },
+    create: (folder) => begin({ link: folderLink(folder), folder, name: nameOfHex(folder), ...typedDraft(ABSENT) }),
+    edit: (hex, base) => begin({ link: keyLink(hex), hex, ...typedDraft(base) }),
+    remove: (hex, base) => begin({ link: keyLink(hex), hex, base, target: ABSENT, isReviewing: true }),
+    restore: (hex, base, target, at) => begin({ link: keyLink(hex), hex, base, target, at, isReviewing: true }),
+  };
+}

@@ -1,0 +1,108 @@
+// The data tab's requests. The node serves the reads, and `phalanx dashboard -edit` makes the writes
+// (cmd/phalanx/admin/dashboard_edit.h).
+
+import { percentEncoded } from './names.js';
+
+/**
+ * @typedef {object} Version  A key's value at one revision, as /debug/data has it.
+ * @property {number} revision
+ * @property {boolean} deleted
+ * @property {string} value
+ * @property {boolean} [value_is_cut]
+ * @property {boolean} [value_is_utf8]
+ */
+
+/** @type {Version} A key that does not exist, and has no history. */
+export const ABSENT = { revision: 0, deleted: true, value: '' };
+
+// A follower learns of a write a moment after the client does.
+const CATCH_UP_TRIES = 10;
+const CATCH_UP_PAUSE_MS = 200;
+
+// The path of `phalanx dashboard` is a token, and the command logs in by itself.
+const isRelayed = /^\/[0-9a-f]{32}\//.test(location.pathname);
+
+export const session = {
+  isLoggedIn: isRelayed, // the overview must not ask for a password
+  canEdit: isRelayed ? null : false, // null: no response has told yet
+  hasOldCli: false, // before 2.10, it has no -edit
+};
+
+async function errorOf(response) {
+  const text = (await response.text()).trim();
+  // `phalanx dashboard` may move to a node that is not upgraded yet.
+  const isOldNode = response.status === 400 && text.startsWith('view must be usage');
+  const message = isOldNode ? 'the node that responds now is older than 2.10, and this page needs an upgraded one' : text;
+  return Object.assign(new Error(message), { status: response.status });
+}
+
+async function send(url, options) {
+  try {
+    return await fetch(url, { cache: 'no-store', ...options });
+  } catch {
+    throw new Error(isRelayed ? 'phalanx dashboard does not respond' : 'the node is unreachable');
+  }
+}
+
+/**
+ * Throws an error that has the HTTP `status`, if there was a response.
+ * @param {string} url
+ * @returns {Promise<object>}
+ */
+export async function fetchBody(url) {
+  const response = await send(url);
+  if (response.status === 401) session.isLoggedIn = false;
+  if (!response.ok) throw await errorOf(response);
+  const editing = response.headers.get('Phalanx-Editing');
+  session.canEdit = isRelayed && editing === 'on';
+  session.hasOldCli = isRelayed && editing === null;
+  return response.json();
+}
+
+/**
+ * @param {string} hex
+ * @param {number | ''} before  a revision; '': the newest version
+ * @returns {string}
+ */
+export const versionUrl = (hex, before = '') => `debug/data?view=version&prefix=${percentEncoded(hex)}&before=${before}`;
+
+/**
+ * Reads a key once the node has reached a revision. Returns null if the node stays behind, or does not respond.
+ * @param {string} hex
+ * @param {number} revision
+ * @returns {Promise<?{revision: number, version: ?Version}>}
+ */
+export async function fetchVersionAfter(hex, revision) {
+  for (let tries = 0; tries < CATCH_UP_TRIES; tries += 1) {
+    const body = await fetchBody(versionUrl(hex)).catch(() => null);
+    if (body === null || body.revision >= revision) return body;
+    await new Promise((resolve) => { setTimeout(resolve, CATCH_UP_PAUSE_MS); });
+  }
+  return null;
+}
+
+/**
+ * What a compare-and-swap compares.
+ * @param {Version} version
+ * @returns {number}
+ */
+export const modRevisionOf = (version) => (version.deleted ? 0 : version.revision);
+
+/**
+ * Changes a key from `base` to `target`. With `at`, the CLI copies the value that the key had at that revision.
+ * An error has `isInDoubt` if the write may have been applied.
+ * @param {{hex: string, base: Version, target: Version, at?: number}} change
+ * @returns {Promise<{isConflict: boolean, revision: number}>}
+ */
+export async function sendChange({ hex, base, target, at }) {
+  const action = target.deleted ? 'delete' : at ? 'restore' : 'put';
+  const url = `edit/${action}?key=${percentEncoded(hex)}&revision=${modRevisionOf(base)}${action === 'restore' ? `&at=${at}` : ''}`;
+  try {
+    // Under the page's own referrer policy, some browsers would send "Origin: null".
+    const response = await send(url, { method: 'POST', body: action === 'put' ? target.value : '', referrerPolicy: 'same-origin' });
+    if (!response.ok && response.status !== 409) throw await errorOf(response);
+    return { isConflict: !response.ok, revision: (await response.json()).revision };
+  } catch (error) {
+    throw Object.assign(error, { isInDoubt: error.status === undefined || error.status === 504 });
+  }
+}

@@ -1,0 +1,99 @@
+// Finds keys by a part of their name. The matches take the place of the tree while the field has text.
+
+import { byId, setAttributes, setText } from './dom.js';
+import { count } from './format.js';
+import { foldersOf, hexOfName, keyLink, nameOfHex, percentEncoded } from './names.js';
+import { fetchBody } from './requests.js';
+import { createRows } from './rows.js';
+import { detailOf } from './tree.js';
+
+const TYPING_PAUSE_MS = 200;
+
+const lowerCase = (text) => text.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+
+function describe({ entries, scanned, next, error, isRunning }) {
+  if (error) return `The search failed: ${error.message}.`;
+  if (isRunning) return 'Searching\u2026';
+  const matches = `${count(entries.length)} ${entries.length === 1 ? 'match' : 'matches'}`;
+  const keys = `${count(scanned)} ${scanned === 1 ? 'key' : 'keys'}`;
+  return next ? `${matches} so far. The search stopped early, after ${keys}.` : `${matches} in ${keys}.`;
+}
+
+/** @param {(link: string) => boolean} hasDraft */
+export function createSearch(hasDraft) {
+  const [field, isScoped] = [byId('search-text'), byId('search-is-scoped')];
+  const show = createRows(byId('matches'), { toggle: () => {}, leaveUpward: () => field.focus() });
+  let selected = { hex: '', isKey: false };
+  let folder = ''; // of the selection, when the search began
+  let search = null; // { text, prefix, entries, scanned, next, error, isRunning }
+  let timer = 0;
+
+  function rowOf(entry) {
+    const [name, href] = [nameOfHex(entry.key_hex), keyLink(entry.key_hex)];
+    const start = lowerCase(name).lastIndexOf(lowerCase(search.text));
+    const match = start < 0 ? [0, 0] : [start, start + search.text.length];
+    const isSelected = selected.isKey && selected.hex === entry.key_hex;
+    return { id: href, kind: 'key', level: 1, name, href, match, detail: detailOf(entry), isSelected, hasDraft: hasDraft(href) };
+  }
+
+  function draw() {
+    byId('tree-pane').hidden = search !== null;
+    byId('search-pane').hidden = search === null;
+    if (search === null) return;
+    const isSettled = !search.isRunning && !search.error;
+    show(search.entries.map(rowOf));
+    setText(byId('search-note'), describe(search));
+    byId('search-more').hidden = !search.next;
+    byId('search-scope').hidden = folder === '';
+    setText(byId('search-folder'), nameOfHex(folder));
+    // A deleted key is not found, but may still have a history.
+    setAttributes(byId('search-history'), { hidden: !isSettled || search.entries.length > 0, href: keyLink(hexOfName(search.text)) });
+  }
+
+  async function proceed(current) {
+    Object.assign(current, { isRunning: true, error: null });
+    draw();
+    const [prefix, text, start] = [current.prefix, hexOfName(current.text), current.next].map(percentEncoded);
+    try {
+      const page = await fetchBody(`debug/data?view=search&prefix=${prefix}&text=${text}&start=${start}`);
+      Object.assign(current, { entries: [...current.entries, ...page.entries], scanned: current.scanned + page.scanned, next: page.next_hex });
+    } catch (error) {
+      current.error = error;
+    }
+    current.isRunning = false;
+    draw();
+  }
+
+  async function begin() {
+    clearTimeout(timer);
+    if (search === null) folder = foldersOf(selected.hex).at(-1) ?? '';
+    search = field.value === '' ? null : { text: field.value, prefix: isScoped.checked ? folder : '', entries: [], scanned: 0, next: '' };
+    if (search === null) draw();
+    else await proceed(search);
+  }
+
+  const firstRow = () => byId(search ? 'matches' : 'tree').firstElementChild;
+
+  field.addEventListener('input', () => {
+    clearTimeout(timer);
+    timer = setTimeout(begin, field.value === '' ? 0 : TYPING_PAUSE_MS);
+  });
+  field.addEventListener('keydown', async (event) => {
+    if (event.isComposing || !['ArrowDown', 'Enter', 'Escape'].includes(event.key)) return;
+    event.preventDefault();
+    if (event.key === 'Escape') field.value = '';
+    if (field.value !== (search?.text ?? '') || event.key === 'Enter') await begin();
+    if (event.key !== 'Escape') firstRow()?.focus();
+  });
+  isScoped.addEventListener('change', begin);
+  byId('search-more').addEventListener('click', () => search.isRunning || proceed(search));
+
+  return {
+    draw,
+    repeat: () => search && begin(),
+    select(place) {
+      selected = place;
+      draw();
+    },
+  };
+}

@@ -1,0 +1,136 @@
+// The folder tree. It lists one level at a time, so its cost follows the rows that it shows.
+
+import { byId, setText } from './dom.js';
+import { bytes, count } from './format.js';
+import { folderLink, foldersOf, keyLink, nameOfHex, percentEncoded } from './names.js';
+import { fetchBody } from './requests.js';
+import { createRows } from './rows.js';
+
+const fetchPage = (hex, start) => fetchBody(`debug/data?view=tree&prefix=${percentEncoded(hex)}&start=${percentEncoded(start)}`);
+
+/** @type {(entry: {value_bytes?: number, has_lease?: boolean}) => string} */
+export const detailOf = ({ value_bytes: size, has_lease: hasLease }) => (size === undefined ? '' : `${hasLease ? 'lease, ' : ''}${bytes(size)}`);
+
+/** @param {(link: string) => boolean} hasDraft */
+export function createTree(hasDraft) {
+  const list = byId('tree');
+  const listings = new Map(); // by folder: { entries, next, pageCount, error }
+  const open = new Set(['']);
+  let selected = { hex: '', isKey: false };
+  const show = createRows(list, { toggle, leaveUpward: () => byId('search-text').focus() });
+
+  function rowsOfEntry(entry, parent, level) {
+    const { key_hex: hex, is_folder: isFolder } = entry;
+    const href = isFolder ? folderLink(hex) : keyLink(hex);
+    const row = {
+      id: href,
+      kind: isFolder ? 'folder' : 'key',
+      hex,
+      href,
+      level,
+      name: hex === parent ? `(key ${nameOfHex(hex)})` : nameOfHex(hex.slice(parent.length)),
+      detail: detailOf(entry),
+      isOpen: isFolder && open.has(hex),
+      isSelected: hex === selected.hex && isFolder !== selected.isKey,
+      hasDraft: hasDraft(href),
+    };
+    return row.isOpen ? [row, ...rowsOfFolder(hex, level + 1)] : [row];
+  }
+
+  // The way to the selection is shown even if it lies beyond the pages that are loaded.
+  function entriesBeyond(folder, next) {
+    if (!selected.hex.startsWith(folder)) return [];
+    const subfolder = foldersOf(selected.hex).find((hex) => hex.length > folder.length);
+    const entry = { key_hex: subfolder ?? selected.hex, is_folder: subfolder !== undefined };
+    return entry.key_hex >= next && (entry.is_folder || selected.isKey) ? [entry] : [];
+  }
+
+  function rowsOfFolder(hex, level) {
+    const listing = listings.get(hex);
+    const note = (name) => ({ id: `note ${hex}`, kind: 'note', level, name });
+    if (!listing) return [note('Loading\u2026')];
+    const { entries, next, error } = listing;
+    const rowsOf = (some) => some.flatMap((entry) => rowsOfEntry(entry, hex, level));
+    const more = { id: `more ${hex} ${next}`, kind: 'more', hex, level, name: 'Show more', detail: `${count(entries.length)} so far` };
+    return [
+      ...(error && hex !== '' ? [note(`Failed to load: ${error.message}.`)] : []),
+      ...rowsOf(entries),
+      ...(next ? [more, ...rowsOf(entriesBeyond(hex, next))] : []),
+    ];
+  }
+
+  function draw() {
+    const { entries, error } = listings.get('') ?? {};
+    const note = entries?.length === 0 ? 'There are no keys yet.' : '';
+    show(rowsOfFolder('', 1));
+    setText(byId('tree-note'), error ? `Failed to load: ${error.message}.` : note);
+  }
+
+  // Loads as many pages as the folder had, or else one more.
+  async function load(hex, addsPage = false) {
+    const old = listings.get(hex) ?? { entries: [], next: '', pageCount: 1 };
+    const listing = addsPage ? { ...old, error: null } : { entries: [], next: '', pageCount: 0 };
+    try {
+      do {
+        const page = await fetchPage(hex, listing.next);
+        Object.assign(listing, { entries: [...listing.entries, ...page.entries], next: page.next_hex, pageCount: listing.pageCount + 1 });
+      } while (listing.next && listing.pageCount < (listings.get(hex)?.pageCount ?? 1));
+      listings.set(hex, listing);
+    } catch (error) {
+      listings.set(hex, { ...old, error });
+    }
+    draw();
+  }
+
+  // A folder that holds only a subfolder opens that too, such as / and /registry/.
+  async function expand(hex) {
+    open.add(hex);
+    draw();
+    await refresh(hex);
+    const { entries } = listings.get(hex);
+    if (entries.length === 1 && entries[0].is_folder && open.has(hex) && !open.has(entries[0].key_hex)) await expand(entries[0].key_hex);
+  }
+
+  function toggle({ kind, hex, isOpen }) {
+    if (kind === 'more') {
+      load(hex, true);
+    } else if (isOpen) {
+      open.delete(hex);
+      draw();
+    } else {
+      expand(hex);
+    }
+  }
+
+  // Reloads the open folders from the top, so that deleted and hidden ones are skipped. Returns the first error.
+  async function refresh(hex) {
+    await load(hex);
+    const { entries, next, error } = listings.get(hex);
+    if (error) return error;
+    const errors = [];
+    for (const entry of [...entries, ...(next ? entriesBeyond(hex, next) : [])]) {
+      if (entry.is_folder && open.has(entry.key_hex)) errors.push(await refresh(entry.key_hex));
+    }
+    return errors.find(Boolean);
+  }
+
+  return {
+    draw,
+    refresh: () => refresh(''),
+    select(place) {
+      selected = place;
+      draw();
+    },
+    // Opens the folders on the way to the selection, and scrolls to it. Returns the error of the top folder.
+    async reveal() {
+      for (const hex of ['', ...foldersOf(selected.hex)]) {
+        if (!open.has(hex) || !listings.get(hex)?.entries.length) await expand(hex);
+        if (listings.get(hex).error) break;
+      }
+      const row = list.querySelector('[aria-selected]');
+      const isInSight = !row || (row.offsetTop >= list.scrollTop && row.offsetTop + row.offsetHeight <= list.scrollTop + list.clientHeight);
+      if (!isInSight) list.scrollTop = row.offsetTop - list.clientHeight / 3;
+      return listings.get('').error;
+    },
+  };
+}

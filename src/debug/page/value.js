@@ -1,0 +1,95 @@
+// The selected key's current value.
+
+import { readableText } from './changes.js';
+import { byId, element, setAttributes, setText } from './dom.js';
+import { formatOf, isBinary, obstacleOf, textOfValue } from './draft.js';
+import { bytes, dayAndClock } from './format.js';
+import { indentedJson, isJson, jsonPartsOf } from './json.js';
+import { clientOf } from './locks.js';
+import { keyArgument, visible } from './names.js';
+import { ABSENT, versionUrl } from './requests.js';
+
+// More elements would make the page slow.
+const HIGHLIGHTED_LENGTH_MAX = 100000;
+
+// In a binary value, the escapes recede so that its strings stand out.
+function contentOf(text, isText) {
+  if (!isText && text.length <= HIGHLIGHTED_LENGTH_MAX) {
+    return visible(text).split(/((?:\\x[0-9a-f]{2})+)/).map((part, i) => (i % 2 ? element('span', { class: 'escape' }, part) : part));
+  }
+  if (text.length > HIGHLIGHTED_LENGTH_MAX || !isJson(text)) return [readableText(text)];
+  return jsonPartsOf(text).map((part) => element('span', { class: `json-${part.kind}` }, readableText(part.text)));
+}
+
+function factsOf(version, format, hasJson) {
+  const client = version.at_ms ? clientOf(version) : '';
+  const kind = isBinary(version) ? 'binary' : hasJson ? 'JSON' : 'text';
+  const lease = version.lease?.replace(/^0+/, '');
+  return [
+    [kind, format.isCrlf && 'CRLF', format.hasBom && 'BOM', bytes(version.value_bytes)].filter(Boolean).join(', '),
+    `revision ${version.revision}`,
+    version.at_ms && `${dayAndClock(version.at_ms)}${client && ` by ${client}`}`,
+    lease && `lease ${lease}`,
+  ].filter(Boolean).map((fact) => element('span', {}, fact));
+}
+
+function noteOn(version, hex) {
+  if (version === ABSENT) return 'This key does not exist.';
+  if (version.deleted) return `This key was deleted in revision ${version.revision}.`;
+  const obstacle = obstacleOf(version);
+  const command = `phalanx ${isBinary(version) ? 'get' : 'edit'} ${keyArgument(hex)}`;
+  if (obstacle) return `This value ${obstacle}, so it cannot be edited here. Use: ${command}`;
+  return version.value === '' ? 'The value is empty.' : '';
+}
+
+/**
+ * A panel of the data tab. Calls seen() with the key, its newest known version, and the store's revision then.
+ * @param {(hex: string, version: import('./requests.js').Version, revision: number) => void} seen
+ */
+export function createValue(seen) {
+  let shown = null; // { hex, version, revision }
+  let written = null; // likewise, after this page's last write
+  let drawn = ''; // drawing the same again would end a selection of text
+  let isRaw = false;
+
+  function draw() {
+    const { hex, version } = shown;
+    const state = `${hex} ${version.revision} ${version.at_ms} ${isRaw}`;
+    if (state === drawn) return;
+    drawn = state;
+    const format = formatOf(version.value);
+    const text = isBinary(version) ? version.value : textOfValue(version.value, { ...format, jsonStyle: null });
+    const formatted = indentedJson(text);
+    byId('value-facts').replaceChildren(...(version.deleted ? [] : factsOf(version, format, isJson(text))));
+    byId('value-text').replaceChildren();
+    contentOf(isRaw ? text : formatted, !isBinary(version)).forEach((part) => byId('value-text').append(part));
+    byId('value-text').hidden = version.value === '';
+    setAttributes(byId('value-raw'), { hidden: formatted === text.trimEnd() || formatted === text, 'aria-pressed': String(isRaw) });
+    byId('value-copy').hidden = !navigator.clipboard || version.value === '' || isBinary(version) || version.value_is_cut;
+    setText(byId('value-copy'), 'Copy');
+  }
+
+  byId('value-raw').addEventListener('click', () => {
+    isRaw = !isRaw;
+    draw();
+  });
+  byId('value-copy').addEventListener('click', async () => {
+    setText(byId('value-copy'), await navigator.clipboard.writeText(shown.version.value).then(() => 'Copied', () => 'Not copied'));
+  });
+
+  return {
+    ids: ['value'],
+    url: ({ hex }) => versionUrl(hex),
+    // The node's copy may be older than this page's own write, which is shown instead.
+    show({ version, revision }, { hex }) {
+      const isBehind = written?.hex === hex && revision < written.revision;
+      shown = isBehind ? written : { hex, version: version ?? ABSENT, revision };
+      draw();
+      seen(hex, shown.version, shown.revision);
+      return isBehind && revision > 0 ? `Saved, but this node has not applied revision ${written.revision} yet.` : noteOn(shown.version, hex);
+    },
+    noteWrite(hex, version) {
+      written = { hex, version, revision: version.revision };
+    },
+  };
+}

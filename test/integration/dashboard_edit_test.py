@@ -1,0 +1,349 @@
+#!/usr/bin/env python3
+"""`phalanx dashboard -edit` changes exactly what the user saw and typed, with that user's permissions."""
+
+import http.client
+import json
+import urllib.parse
+
+from support import expect, main, test
+from support.browser import find_browser
+from support.cluster import STEADY
+from support.data_tab import DataTab, start_dashboard
+from support.keyed import OLD, Nodes
+from support.queue import grant
+from support.scene import ask
+from support.shell import NOT_FOUND, OK, run
+from support.story import wait_until
+
+MARKUP = '<img src="x" class="evil">'
+COLLEAGUE = "<i class=evil>ops"
+
+
+class SecureCluster:
+    """Three nodes with a cluster key and users. `deploy` may write shop/ and read shared/."""
+
+    def __init__(self, story):
+        find_browser()
+        self.story = story
+        self.nodes = Nodes(story, 3, CLUSTER_KEY=OLD, BCRYPT_COST=4, **STEADY).start()
+        for words in ("user add root -no-password", "user grant root root", "role add shop",
+                      "role grant shop readwrite shop/ -prefix", "role grant shop read shared/ -prefix",
+                      "user add deploy:d", "user grant deploy shop", f"user|add|{COLLEAGUE}:o",
+                      f"user|grant|{COLLEAGUE}|shop", "put shared/motd hello", "put secret/token 1", "auth enable"):
+            self.ok(*words.split("|" if "|" in words else " "))
+
+    def run(self, *words):
+        return run(*words, "-timeout", "60s", PHALANX_ADDR=self.nodes[0].address, PHALANX_CLUSTER_KEY=OLD)
+
+    def ok(self, *words):
+        status, out, err = self.run(*words)
+        expect(status == OK, words, err)
+        return out.decode()
+
+    def as_colleague(self, *words):
+        self.ok(*words, "-user", f"{COLLEAGUE}:o")
+
+    def open_tab(self):
+        command = start_dashboard(self.story, self.nodes[1].address, "-edit", "-user", "deploy:d",
+                                  PHALANX_CLUSTER_KEY=OLD)
+        return DataTab(self.story, command.url)
+
+
+def open_alone(story, *words):
+    find_browser()
+    server = story.server().start()
+    command = start_dashboard(story, server.address, "-edit", *words)
+    return server, command, DataTab(story, command.url)
+
+
+@test
+def a_user_creates_edits_deletes_restores_and_undoes_on_the_secure_cluster(story):
+    cluster = SecureCluster(story)
+    tab = cluster.open_tab()
+    tab.click("New key")
+    tab.fill("#editor-name", "shop/color")
+    tab.fill("#editor-text", f"blue {MARKUP}")
+    tab.click("Review changes")
+    expect(tab.changes("#editor") == [f"+blue {MARKUP}"] and cluster.run("get", "shop/color")[0] == NOT_FOUND)
+    tab.click("Create")
+    tab.see("#value-text", f"blue {MARKUP}")
+    tab.see_rows(["shared/", " motd", "shop/", " color"])
+
+    tab.edit("shop/color", "blue", "green")
+    expect(tab.changes("#editor") == [f"-blue {MARKUP}", f"+green {MARKUP}"], tab.changes("#editor"))
+    tab.expect_to_fit()
+    tab.click("Save")
+    tab.see("#value-facts", "by deploy")
+    expect(cluster.ok("get", "shop/color") == f"green {MARKUP}")
+    expect(cluster.ok("history", "shop/color", "-origin").count("\tdeploy\t") == 2)
+    tab.click("Undo")
+    tab.see("#value-text", "blue")
+    expect(cluster.ok("get", "shop/color") == f"blue {MARKUP}")
+
+    tab.click("Delete…")
+    tab.click("Delete")
+    tab.see("#value-note", "deleted")
+    tab.see_rows(["shared/", " motd"])
+    expect(cluster.run("get", "shop/color")[0] == NOT_FOUND)
+    tab.click("Undo")
+    tab.see("#value-text", "blue")
+
+    tab.wait("document.querySelectorAll('#versions li').length === 5", "the whole history")
+    tab.click("Restore…", "#versions li:nth-child(4) button")
+    tab.see("#editor-diff ins", "green")
+    tab.click("Restore")
+    tab.see("#value-text", "green")
+    expect(cluster.ok("get", "shop/color") == f"green {MARKUP}" and not tab.is_shown(".evil"))
+    tab.expect_quiet()
+
+
+@test
+def conflicts_and_refusals_keep_the_draft_on_the_secure_cluster(story):
+    cluster = SecureCluster(story)
+    cluster.ok("put", "shop/app", "a=1\nb=1\nc=1\n")
+    tab = cluster.open_tab()
+
+    tab.edit("shop/app", "a=1", "a=2")
+    tab.block("*/debug/events")  # so that only the compare-and-swap can notice
+    tab.see("body.is-stale")
+    cluster.as_colleague("put", "shop/app", "a=1\nb=1\nc=3\n")
+    tab.click("Save")
+    tab.see("#conflict-text", f"by {COLLEAGUE}")
+    tab.block()
+    expect(tab.changes("#conflict") == ["-c=1", "+c=3"] and tab.draft() == "a=2\nb=1\nc=1\n")
+    expect(cluster.ok("get", "shop/app") == "a=1\nb=1\nc=3\n")
+    tab.expect_to_fit()
+    tab.click("Merge both changes…")
+    expect(tab.changes("#editor") == ["-a=1", "+a=2"])
+    tab.click("Save")
+    tab.see("#outcome", "Saved")
+    expect(cluster.ok("get", "shop/app") == "a=2\nb=1\nc=3\n")
+
+    cluster.as_colleague("put", "shop/app", "b=4")
+    tab.click("Undo")
+    tab.see("#outcome", f"has changed again. It was written by {COLLEAGUE}")
+    expect(cluster.ok("get", "shop/app") == "b=4")
+
+    tab.see("#value-text", "b=4")
+    tab.edit("shop/app", "4", "5")
+    cluster.as_colleague("put", "shop/app", "b=6")
+    tab.see("#conflict ins", "6")  # without a save
+    expect(tab.draft() == "b=5" and not tab.is_shown("#conflict-merge"))
+    tab.click("Overwrite it with my draft…")
+    expect(tab.changes("#editor") == ["-b=6", "+b=5"])
+    tab.click("Save")
+    tab.see("#value-text", "b=5")
+
+    tab.click("New key")
+    tab.fill("#editor-name", "shop/app")
+    tab.fill("#editor-text", "new")
+    tab.click("Review changes")
+    tab.click("Create")
+    tab.see("#conflict-text", "already exists")
+    expect(tab.draft() == "new" and cluster.ok("get", "shop/app") == "b=5")
+
+    tab.edit("shared/motd", "hello", "bye")
+    tab.click("Save")
+    tab.see("#editor-problem", 'needs write permission for the key "shared/motd"')
+    tab.click("Back")
+    expect(tab.draft() == "bye" and cluster.ok("get", "shared/motd") == "hello")
+    tab.click("shop/", "#tree .name")
+    tab.see("#editor-title", "New key")
+    expect(tab.draft() == "new" and not tab.is_shown(".evil"))
+    tab.expect_quiet(403, 409)
+
+
+@test
+def a_save_changes_only_the_bytes_that_the_user_changed(story):
+    server, _, tab = open_alone(story)
+    client = server.client()
+    values = {
+        "crlf": b"a=1\r\nb=old\r\n",
+        "bom": b"\xef\xbb\xbfold\n",
+        "spaces": b"\n\n\told \\xff \xe2\x80\xae\xf0\x9f\x99\x82  ",
+        "compact": b'{"9":12345678901234567890,"1":1.0,"1":"\\u00e9 , :","e":[],"v":"old"}',
+        "spaced": b'\xef\xbb\xbf{"n": [1e3, {}], "v": "old"}\r\n',
+        "indented": b'{\n\t"v" : "old"\n}',
+        "long": b"x" * 200_000 + b"old",
+        b'a "b"\n\xff+&%41//': b"old",
+    }
+    for key, value in values.items():
+        client.put(key, value)
+        tab.edit(key, "old", "new")
+        tab.click("Save")
+        tab.see("#value-text", "new")
+        expect(client.get(key).value == value.replace(b"old", b"new"), key, client.get(key).value[-200:])
+
+    tab.edit("compact", '"new"', '"new')
+    tab.see("#editor-problem", "not a JSON object")
+    tab.click("Discard draft")
+    tab.edit("indented", '"new"', '"new')
+    tab.see("#editor-problem", "no longer is")
+    tab.see("button", "Save anyway")
+    tab.edit("crlf", "new", "new")
+    tab.see("#editor-problem", "Nothing has changed")
+    tab.fill("#editor-text", "a\0b")
+    tab.click("Review changes")
+    tab.see("#editor-problem", "control characters")
+
+    for key, value, reason in (("nul", b"a\0b", "is binary"), ("latin", b"caf\xe9", "is binary"),
+                               ("mixed", b"a\r\nb\n", "mixed line endings"), ("cut", b"x" * 300_000, "only in part")):
+        client.put(key, value)
+        tab.select(key)
+        tab.see("#value-note", reason)
+        expect(not tab.is_shown("#value-edit"), key)
+        tab.click("Delete…")
+        tab.click("Delete")
+        tab.see("#outcome", f"Deleted {key}")
+        tab.click("Undo")
+        tab.see("#outcome", "Undid")
+        expect(client.get(key).value == value, key)
+    tab.expect_quiet()
+
+
+@test
+def a_key_keeps_its_lease_also_through_a_compaction(story):
+    server, _, tab = open_alone(story)
+    client = server.client()
+    lease = grant(client)
+    ask(client, f'KV/Put key:"job" value:"old" lease:{lease}')
+    ask(client, f"KV/Compact revision:{client.put('other', '1').revision}")
+
+    def expect_leased(value):
+        tab.see("#value-text", value)
+        said = ask(client, 'KV/Range key:"job"')
+        expect(str(lease) in said and value in said, said)
+
+    tab.edit("job", "old", "new")
+    tab.click("Save")
+    expect_leased("new")
+    tab.click("Undo")
+    expect_leased("old")
+    for is_revoked in False, True:
+        tab.click("Delete…")
+        tab.click("Delete")
+        tab.see("#value-note", "deleted")
+        if is_revoked:
+            ask(client, f"Lease/LeaseRevoke ID:{lease}")
+        tab.click("Undo")
+        if not is_revoked:
+            expect_leased("old")
+    tab.see("#outcome", "the lease of that version has ended")
+    expect(not client.get("job").found)
+    tab.expect_quiet(422)
+
+
+@test
+def a_draft_survives_refreshes_and_a_lost_server(story):
+    find_browser()
+    node = story.cluster(1).start()["a"]
+    node.client().put("key", "old")
+    tab = DataTab(story, start_dashboard(story, node.address, "-edit", "-timeout", "2s").url, width=390)
+    tab.select("key")
+    tab.see("#value-edit")
+    tab.key("e")
+    tab.type("typed ")
+    revision = node.client().put("other", "1").revision
+    tab.wait(f"document.getElementById('data-as-of').textContent.includes('revision {revision},')", "a refresh")
+    tab.type("twice ")
+    tab.key("Escape")
+    draft = tab.draft()
+    expect("typed twice " in draft and "old" in draft, draft)
+    node.kill()
+    tab.see("body.is-stale")
+    tab.key("Enter", "Enter", control=True)
+    tab.see("#editor-problem", "Your draft is kept")
+    node.launch()
+    tab.see("body:not(.is-stale)")
+    wait_until(lambda: tab.key("Enter", control=True) or tab.is_shown("#outcome"), 60, "the save")
+    tab.see("#value-text", draft)
+    expect(node.client().get("key").value == draft.encode())
+
+
+@test
+def a_saved_value_is_shown_while_the_node_lags(story):
+    """The page's node responds with a copy from before the save."""
+    server, _, tab = open_alone(story)
+    server.client().put("key", "old")
+    tab.edit("key", "old", "new")
+    tab.evaluate("""(async () => {
+        const real = fetch;
+        const old = await real('debug/data?view=version&prefix=key');
+        window.catchUp = () => { window.fetch = real; };
+        window.fetch = (url, options) => (url.includes('view=version&') ? old.clone() : real(url, options));
+    })()""")
+    tab.click("Save")
+    tab.see("#value-note", "has not applied revision 3")
+    expect(tab.text("#value-text") == "new")
+    tab.edit("key", "new", "newer")
+    tab.click("Save")
+    tab.see("#outcome", "revision 4")
+    tab.evaluate("catchUp()")
+    tab.see("#value-facts", "by 127.0.0.1")
+    expect(tab.text("#value-text") == "newer" == server.client().get("key").value.decode())
+    tab.expect_quiet()
+
+
+def request(url, method="POST", body=b"new", **headers):
+    parts = urllib.parse.urlsplit(url)
+    headers = {"Origin": f"http://{parts.netloc}", **{name.replace("_", "-"): value for name, value in headers.items()}}
+    connection = http.client.HTTPConnection(parts.netloc, timeout=60)
+    try:
+        connection.request(method, f"{parts.path}?{parts.query}", body if method != "GET" else None,
+                           {name: value for name, value in headers.items() if value is not None})
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+    finally:
+        connection.close()
+
+
+@test
+def a_write_needs_the_flag_the_token_a_post_and_the_same_origin(story):
+    server = story.server(DEBUG_KEYS="on").start()
+    client = server.client()
+    revision = client.put("key", "old").revision
+    url, read_only = (start_dashboard(story, server.address, *words).url for words in (["-edit"], []))
+    base, port = url[:-len("0" * 32 + "/")], urllib.parse.urlsplit(url).port
+    for action in "put?", "delete?", f"restore?at={revision}&":
+        path = f"edit/{action}key=key&revision={revision}"
+        for status, other_url, options in (
+                (405, read_only, {}), (405, f"http://127.0.0.1:{server.debug_port}/", {}),
+                (403, base, {}), (403, base + read_only[-33:], {}),
+                (404, url, {"method": "GET"}), (405, url, {"method": "PUT"}),
+                (403, url, {"Origin": None}), (403, url, {"Origin": "null"}),
+                (403, url, {"Origin": f"http://127.0.0.1:{server.debug_port}"}),
+                (403, url, {"Sec_Fetch_Site": "same-site"}),
+                (421, url, {"Host": f"other.example:{port}", "Origin": f"http://other.example:{port}"})):
+            expect(request(other_url + path, **options)[0] == status, path, other_url, options)
+    expect("phalanx dashboard -edit" in request(read_only + path)[1])
+    for query, body in (("key=key", b""), ("revision=0", b""), ("key=key&revision=-1", b""),
+                        (f"key={'k' * 481}&revision=0", b""), ("key=new&revision=0", b"\xff"),
+                        ("key=new&revision=0", b"\0")):
+        expect(request(f"{url}edit/put?{query}", body=body)[0] == 400, query, body)
+    expect(request(f"{url}edit/put?key=key&revision=0")[0] == 409)
+    expect(request(f"{url}edit/put?key=gone&revision=1")[0] == 409)
+    status, body = request(f"{url}edit/put?key=key&revision={revision}", Sec_Fetch_Site="same-origin")
+    expect((status, json.loads(body)) == (200, {"revision": revision + 1}), "something else was written", body)
+    expect(client.get("key").value == b"new")
+
+
+@test
+def without_the_flag_the_page_names_the_command(story):
+    find_browser()
+    server = story.server(DEBUG_KEYS="on").start()
+    for value in "1", "2":
+        server.client().put("key", value)
+    tab = DataTab(story, f"http://127.0.0.1:{server.debug_port}/")
+    for words in None, [], ["-edit"]:
+        if words is not None:
+            tab.open(start_dashboard(story, server.address, *words).url)
+        tab.select("key")
+        tab.see("#versions li")
+        can_edit = words == ["-edit"]
+        expect(tab.is_shown(".for-editing") == can_edit and tab.is_shown("#edit-off") != can_edit, words)
+        expect(can_edit or tab.text("#edit-off") == "Read-only. To edit keys, run phalanx dashboard -edit.")
+    tab.expect_quiet()
+
+
+if __name__ == "__main__":
+    main()

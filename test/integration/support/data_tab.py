@@ -1,0 +1,95 @@
+"""The dashboard's Data tab, used as a person uses it."""
+
+import json
+import urllib.parse
+
+from support.background import Background
+from support.browser import Browser
+from support.story import expect
+
+KEY_CODES = {"Enter": 13, "Escape": 27, "ArrowLeft": 37, "ArrowRight": 39, "ArrowDown": 40, "/": 191, "e": 69}
+
+
+def start_dashboard(story, address, *words, **environment):
+    """The command, with its URL as `url`."""
+    command = Background(story, address, "dashboard", *words, **environment).wait_for("\n")
+    command.url = command.output().split()[0]
+    expect(command.url.startswith("http://"), command.output())
+    return command
+
+
+def visible(selector):
+    return f"[...document.querySelectorAll({json.dumps(selector)})].filter((node) => node.checkVisibility())"
+
+
+class DataTab(Browser):
+    def __init__(self, story, url, width=1440):
+        super().__init__(story)
+        self.resize(width)
+        self.open(url + "#data")
+
+    def is_shown(self, selector):
+        return self.evaluate(f"{visible(selector)}.length > 0")
+
+    def see(self, selector, text=""):
+        """Waits for a visible element that contains the text."""
+        self.wait(f"{visible(selector)}.some((node) => node.textContent.includes({json.dumps(text)}))",
+                  f"{text!r} in {selector}")
+
+    def click(self, text, selector="button"):
+        self.wait(f"(() => {{ const node = {visible(selector)}.find((one) => one.textContent === {json.dumps(text)});"
+                  " (node?.closest('a') ?? node)?.focus(); node?.click(); return Boolean(node); })()",
+                  f"{selector} with the text {text!r}")
+
+    def key(self, *names, control=False):
+        for name in names:
+            self.press(name, name, KEY_CODES[name], control)
+
+    def select(self, key):
+        """Goes to a key by its link."""
+        self.evaluate(f"new Promise((done) => {{ const hash = '#data?key={urllib.parse.quote(key)}';"
+                      " if (location.hash === hash) done();"
+                      " addEventListener('hashchange', done); location.hash = hash; })")
+        self.see("#value")
+
+    def see_rows(self, names, selector="#tree"):
+        """Each name is indented by its level."""
+        self.wait(f"JSON.stringify({visible(selector + ' a')}.map((row) => ' '.repeat(row.ariaLevel - 1) +"
+                  f" row.children[1].textContent)) === JSON.stringify({json.dumps(names)})", f"the rows {names[:20]}")
+
+    def fill(self, selector, text, old=None):
+        """Types the text in place of `old`, or of all that the field has."""
+        self.see(selector)
+        start = "0" if old is None else f"field.value.indexOf({json.dumps(old)})"
+        length = "field.value.length" if old is None else len(old)
+        is_found = self.evaluate(f"(() => {{ const field = document.querySelector('{selector}'); field.focus();"
+                                 f" field.setSelectionRange({start}, {start} + {length}); return {start} >= 0; }})()")
+        expect(is_found, old, "is not in", selector)
+        self.type(text)
+
+    def draft(self):
+        return self.evaluate(f"{visible('#editor-text')}[0]?.value")
+
+    def edit(self, key, old, new):
+        """Up to the review."""
+        self.select(key)
+        self.click("Edit")
+        self.fill("#editor-text", new, old)
+        self.click("Review changes")
+
+    def changes(self, selector):
+        """The changed lines of a diff, each after its sign."""
+        return self.evaluate(f"{visible(selector + ' :is(.is-del, .is-ins)')}"
+                             ".map((row) => (row.matches('.is-del') ? '-' : '+') + row.textContent)")
+
+    def expect_to_fit(self):
+        for width in (360, 1440):
+            self.resize(width)
+            self.wait(f"document.documentElement.scrollWidth <= {width} && innerWidth === {width}",
+                      f"that it fits {width} pixels")
+
+    def expect_quiet(self, *statuses):
+        """The browser logs a response with an error status, and these are expected."""
+        self.evaluate("1")  # takes in what the browser has told until now
+        others = [text for text in self.complaints if not any(f"status of {status} " in text for status in statuses)]
+        expect(others == [], others)
