@@ -3,7 +3,6 @@
 
 import json
 import re
-import subprocess
 import time
 
 from support import expect, main, test
@@ -14,8 +13,7 @@ from support.keyed import NEW, OLD, Nodes
 from support.pages import Session
 from support.queue import grant, start_lock
 from support.scene import enable
-from support.server import DIE_WITH_THE_TEST
-from support.story import CLI, ROOT, is_soon, wait_until
+from support.story import ROOT, is_soon, wait_until
 from support.users import READER
 
 REGIONS = ("jnb", "lhr", "ord", "sin", "fra")
@@ -414,47 +412,6 @@ def it_can_be_used_from_the_keyboard(story):
     expect_quiet(browser)
 
 
-def rows_of_keys(browser):
-    return browser.evaluate("[...document.querySelectorAll('#keys-table tbody th')]"
-                            ".map((cell) => cell.innerText)")
-
-
-def wait_for_rows(browser, names):
-    browser.wait("document.getElementById('keys').checkVisibility() &&"
-                 f" document.querySelectorAll('#keys-table tbody tr').length === {len(names)} &&"
-                 f" document.querySelector('#keys-table tbody th').innerText === {names[0]!r}",
-                 f"keys from {names[0]} on")
-    expect(rows_of_keys(browser) == names, rows_of_keys(browser))
-
-
-@test
-def keys_are_shown_page_by_page_where_switched_on(story):
-    node = story.cluster(1, DEBUG_KEYS="on").start()["a"]
-    names = [f"key-{i:03}" for i in range(100)]
-    for name in names:
-        node.client().put(name, b"v" * 300)
-    browser = look_at(story, node)
-    follow(browser, ".tabs", "Data")
-    wait_for_rows(browser, names[:64])
-    browser.evaluate("document.getElementById('keys-more').click()")
-    wait_for_rows(browser, names[64:])
-    expect(not browser.evaluate("document.getElementById('keys-more').checkVisibility()"))
-    browser.evaluate("document.getElementById('keys-prefix').value = 'key-09';"
-                     "document.getElementById('keys-prefix').focus()")
-    browser.press("Enter", "Enter", 13)
-    wait_for_rows(browser, names[90:])
-    expect("300 B" in browser.text("#keys-table"), browser.text("#keys-table"))
-    expect("vvv" not in browser.text("#keys-table"), "values are shown unasked")
-    browser.evaluate("document.getElementById('keys-values').click()")
-    expect("v" * 256 in browser.text("#keys-table"), browser.text("#keys-table"))
-    node.client().put(b"raw\x00\xff", b"password")
-    browser.evaluate("document.getElementById('keys-prefix').value = 'raw';"
-                     "document.querySelector('#keys-form button').click()")
-    wait_for_rows(browser, [r"raw\x00\xff"])
-    expect("password" not in browser.text("#keys-table"), "another folder's values are shown unasked")
-    expect_quiet(browser)
-
-
 def wait_for_cells(browser, table, rows):
     cells = (f"JSON.stringify([...document.querySelectorAll('{table} tbody tr')].filter((row) => row.checkVisibility())"
              f".map((row) => [...row.children].slice(0, {len(rows[0])}).map((cell) => cell.lastChild.textContent)))")
@@ -556,27 +513,6 @@ def the_overview_reads_no_reports_where_that_needs_a_password(story):
 
 
 @test
-def the_data_tab_opens_with_the_keys_that_a_user_may_read(story):
-    server = story.server(BCRYPT_COST=4).start()
-    client = server.client()
-    for key in "p/1", "p/2", "q/secret", "single":
-        client.put(key, "value")
-    enable(client, *READER, 'Auth/RoleGrantPermission name:"reader" perm:{key:"single"}')
-    process = subprocess.Popen([*DIE_WITH_THE_TEST, CLI, "dashboard", "-addr", server.address, "-user", "ann:a"],
-                               stdout=subprocess.PIPE, text=True)
-    story.at_end(lambda: (process.kill(), process.communicate()))
-    browser = Browser(story)
-    browser.open(process.stdout.readline().strip())
-    follow(browser, ".tabs", "Data")
-    wait_for_rows(browser, ["p/1", "p/2"])
-    browser.wait("[...document.querySelectorAll('#location ~ section:not([hidden])')].map((panel) => panel.id).join()"
-                 " === 'folders,largest,locks,keys'", "folders and locks above the keys")
-    follow(browser, "#readable", "single")
-    wait_for_count(browser, "#versions li", 1)
-    expect_quiet(browser)
-
-
-@test
 def the_data_tab_shows_plain_revisions_and_utc_and_keeps_the_focus(story):
     source, server = story.server().start(), story.server(DEBUG_KEYS="on")
     saved = story.directory / "saved"
@@ -590,11 +526,10 @@ def the_data_tab_shows_plain_revisions_and_utc_and_keeps_the_focus(story):
     browser.open(f"http://127.0.0.1:{server.debug_port}/")
     wait_for_text(browser, "#store-revision", revision)
     follow(browser, ".tabs", "Data")
-    wait_for_text(browser, "#keys-table td[data-name=revision]", revision)
     browser.wait("(({ innerText, dateTime }) => dateTime && innerText.endsWith(`${dateTime.slice(11, 19)} UTC`))"
                  "(document.getElementById('data-as-of'))", "the time in UTC")
     expect_to_fit(browser)
-    follow(browser, "#keys", "key")
+    follow(browser, "#largest", "key")
     wait_for_text(browser, "#versions b", f"revision {revision}")
     expect(browser.evaluate("document.activeElement.id") == "crumbs")
     expect_quiet(browser)
@@ -605,7 +540,7 @@ def keys_are_not_shown_unless_asked_for(story):
     browser = look_at(story, story.cluster(1).start()["a"])
     follow(browser, ".tabs", "Data")
     browser.wait("document.getElementById('data-off').checkVisibility()", "that it says how to get the data view")
-    expect(not browser.evaluate("document.getElementById('keys').checkVisibility()"))
+    expect(not browser.evaluate("document.getElementById('tree').checkVisibility()"))
     expect_quiet(browser)
 
 
