@@ -73,7 +73,8 @@ const char *backup_problem(const struct backup_archive *archive) {
 
 bool backup_was_used_by(const struct backup_archive *archive, const char *data_dir,
                         uint64_t cluster_id) {
-    const struct backup_origin origin = {data_dir, cluster_id, archive->storage->destination};
+    uint64_t destination = archive ? archive->storage->destination : BACKUP_ORIGIN_ANYWHERE;
+    const struct backup_origin origin = {data_dir, cluster_id, destination};
     return backup__read_origin(&origin) != BACKUP_ORIGIN_NONE;
 }
 

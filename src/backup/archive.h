@@ -39,7 +39,8 @@ void backup_refresh_keys(struct backup_archive *archive, const struct backup_loc
 void backup_close(struct backup_archive *archive);
 const char *backup_problem(const struct backup_archive *archive);
 
-/* Whether the node of this data directory has seen a backup of its cluster at this URL. */
+/* Whether the node of this data directory has seen a backup of its cluster at this URL; or at any
+ * URL, if `archive` is NULL. */
 bool backup_was_used_by(const struct backup_archive *archive, const char *data_dir,
                         uint64_t cluster_id);
 

@@ -30,8 +30,9 @@ enum backup_origin_state backup__read_origin(const struct backup_origin *origin)
     bool is_read = read(fd, data, sizeof data) == sizeof data;
     (void)close(fd); /* only read from */
     struct wire_reader r = wire_reader_of(bytes_of(data, sizeof data));
-    if (!is_read || wire_get_u64(&r) != origin->cluster_id ||
-        wire_get_u64(&r) != origin->destination)
+    if (!is_read || wire_get_u64(&r) != origin->cluster_id)
+        return BACKUP_ORIGIN_NONE;
+    if (wire_get_u64(&r) != origin->destination && origin->destination != BACKUP_ORIGIN_ANYWHERE)
         return BACKUP_ORIGIN_NONE;
     bool is_same_file = wire_get_u64(&r) == inode;
     uint8_t state = wire_get_u8(&r);

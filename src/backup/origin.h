@@ -19,6 +19,9 @@ struct backup_origin {
     uint64_t destination;
 };
 
+/* A `destination` that matches every BACKUP_URL. */
+#define BACKUP_ORIGIN_ANYWHERE UINT64_MAX
+
 enum backup_origin_state backup__read_origin(const struct backup_origin *origin);
 
 /* A failure is only logged, because the claims in the archive also detect a copy. */

@@ -20,6 +20,25 @@ static enum status do_without(struct recovery *r) {
     return recovery__loss(r, STATUS_UNAVAILABLE, false, "Try again when the store works");
 }
 
+/* Only the backup has the writes that the lost members acknowledged without these sources. */
+static bool needs_backup(const struct recovery *r) {
+    for (size_t i = 0; i < r->sources->count && !r->result.is_complete; i++)
+        if (backup_was_used_by(NULL, r->sources->paths[i], r->result.info.cluster_id))
+            return true;
+    return false;
+}
+
+enum status recovery__check_missing_backup(struct recovery *r) {
+    if (needs_backup(r)) {
+        failure_print(r->failure, "this cluster had a continuous backup, which may have newer "
+                                  "writes, but its BACKUP_URL is not set here");
+        return recovery__loss(r, STATUS_PRECONDITION, false, "Add -backup URL");
+    }
+    if (!r->result.is_complete)
+        recovery__warn(r, "no backup is read, because BACKUP_URL is not set");
+    return STATUS_OK;
+}
+
 /* If the node has used this URL, its archive is gone or not mounted, and may have newer writes. */
 static enum status do_without_cluster(struct recovery *r) {
     uint64_t cluster_id = r->result.info.cluster_id;
@@ -27,6 +46,8 @@ static enum status do_without_cluster(struct recovery *r) {
                   cluster_id);
     if (backup_was_used_by(r->sources->backup, r->result.path, cluster_id))
         return recovery__loss(r, STATUS_UNAVAILABLE, false, "Check that it is mounted");
+    if (needs_backup(r))
+        return recovery__loss(r, STATUS_PRECONDITION, false, "Give the URL that the cluster used");
     recovery__warn(r, "%s", r->failure->text);
     *r->failure->text = '\0';
     return STATUS_OK;
@@ -60,7 +81,8 @@ static enum status apply_backup(struct merge *merge) {
     if (merge->is_store_down)
         return do_without(r);
     if (status != STATUS_OK)
-        return FAILURE(r->failure, status, "BACKUP_URL: %s. Unset it to recover without the backup",
+        return FAILURE(r->failure, status,
+                       "BACKUP_URL: %s. To recover without it, add -backup none",
                        backup_problem(backup));
     return STATUS_OK;
 }
@@ -77,7 +99,7 @@ static enum status discard_log(const struct merge *merge) {
                   is_uncommitted
                       ? "which were never acknowledged, unless the disks were rolled back"
                       : "which belong to another history and may be acknowledged writes");
-    return recovery__loss(r, STATUS_PRECONDITION, is_uncommitted, "Unset BACKUP_URL to keep them");
+    return recovery__loss(r, STATUS_PRECONDITION, is_uncommitted, "Add -backup none to keep them");
 }
 
 static enum status check_end(struct recovery *r) {

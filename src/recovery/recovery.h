@@ -25,6 +25,7 @@ struct recovery_sources {
     uint64_t quota_bytes;   /* in place: the limit of the state; 0: none */
     uint64_t reserve_bytes; /* in place: what the stores preallocate when they open */
     struct backup_archive *backup; /* adds its entries to data directories; NULL: none */
+    bool wants_backup; /* without the backup that a minority's cluster had, writes count as lost */
     void *context;
     void (*warn)(void *context, const char *text); /* may be NULL */
     void (*progress)(void *context, uint64_t done_bytes,

@@ -126,6 +126,8 @@ static enum status read_newest(struct recovery *r, const struct survivor *all) {
     enum status status = check_quorum(r, all, RAFT_VOTER_NEW);
     if (status == STATUS_OK)
         status = check_quorum(r, all, RAFT_VOTER_OLD);
+    if (status == STATUS_OK && r->sources->wants_backup && !r->sources->backup)
+        status = recovery__check_missing_backup(r);
     if (status == STATUS_OK)
         status = find_state(r, all, &base);
     if (status == STATUS_OK)

@@ -159,6 +159,18 @@ enum cli_exit cli_run_snapshot_restore(const struct cli_invocation *invocation) 
     return build(invocation, &s, &target);
 }
 
+/* Empty: no URL is known. "none": the operator wants no backup to be read. */
+static const char *find_backup_url(const struct cli_flags *flags) {
+    const char *url = flags->backup_url ? flags->backup_url : getenv("BACKUP_URL");
+    if (url && *url)
+        return url;
+    url = cli_host_setting("BACKUP_URL");
+    if (*url)
+        cli_error("recover: reading the backup %s of " CLI_HOST_SETTINGS "; -backup none skips it",
+                  url);
+    return url;
+}
+
 enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     struct recovery_target target = {.bump = flags->bump_revision, .role = STORE_RESTORE_RELATED};
@@ -169,15 +181,14 @@ enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
         target.bump = RECOVERY_BUMP_SAFE;
     cli_sources_init(&s, invocation);
     s.sources.accepts_minority = true;
-    const char *url = getenv("BACKUP_URL");
-    if (url)
+    const char *url = find_backup_url(flags);
+    s.sources.wants_backup = strcmp(url, "none") != 0;
+    if (*url && s.sources.wants_backup) {
         cli_host_use_backup(url);
-    if (url && *url && !cli_sources_open_backup(&s, flags, url))
-        return CLI_USAGE("recover: BACKUP_URL: %s", s.failure.text);
+        if (!cli_sources_open_backup(&s, flags, url))
+            return CLI_USAGE("recover: BACKUP_URL: %s", s.failure.text);
+    }
     enum cli_exit end = build(invocation, &s, &target);
-    if (end == CLI_EXIT_OK && !s.sources.backup && !s.result.is_complete && !flags->is_json &&
-        s.result.kind == RECOVERY_DIRECTORY)
-        puts("  note      a continuous backup may have newer writes: set BACKUP_URL to apply them");
     backup_close(s.sources.backup);
     return end;
 }
