@@ -1,5 +1,6 @@
 /* Exchanges state hashes with the other members, and publishes the result of comparing them.
- * No member stops because of that result, so a false alarm cannot cost the quorum. */
+ * No member stops because of that result, so a false alarm cannot cost the quorum. A diverged member
+ * only avoids leading, because a leader's data goes into the backup and to other members. */
 #include "server/internal.h"
 
 static struct health_states states_of(const struct server *s, const struct node_report *report) {
@@ -43,6 +44,7 @@ void server__compare_states(struct server *s, const struct node_report *report) 
     peers_tell_hashes(s->peers, replica_hashes(s->replica));
     const struct health_states states = states_of(s, report);
     const struct node_comparison comparison = health_compare(&s->compared_pairs, &states);
+    replica_set_diverged(s->replica, comparison.is_diverged);
     const struct node_difference *difference = first_difference(&comparison);
     if (difference && !first_difference(&s->comparison))
         begin_mismatch(difference);

@@ -47,7 +47,8 @@ static const char *step_down_reason(enum raft_step_down_reason reason) {
     case RAFT_STEP_DOWN_TERM: return "there is a newer term";
     case RAFT_STEP_DOWN_HANDOVER: return "it transferred leadership";
     case RAFT_STEP_DOWN_UNFIT:
-        return "its disk or storage quota is full, or its fsync latency is far above the others'";
+        return "its disk or storage quota is full, its data is corrupt or has diverged, or its "
+               "fsync latency is far above the others'";
     case RAFT_STEP_DOWN_NO_QUORUM: return "it could not reach a quorum for an election timeout";
     case RAFT_STEP_DOWN_LOG: return "an fsync of its log is stalled";
     case RAFT_STEP_DOWN_STALLED:

@@ -19,6 +19,10 @@ void replica__hash_note(struct replica *r) {
     node_hashes_add(&r->hashes, (struct node_hash){index, hash_of(meta)});
 }
 
+void replica_set_diverged(struct replica *r, bool is_diverged) {
+    r->is_diverged = is_diverged;
+}
+
 const struct node_hashes *replica_hashes(const struct replica *r) {
     return &r->hashes;
 }

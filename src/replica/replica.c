@@ -147,7 +147,7 @@ static void step(struct replica *r, struct replica_event *event) {
 static void tell_fitness(struct replica *r) {
     struct raft_event event = {.kind = RAFT_EVENT_FITNESS, .now_ms = r->now_ms};
     bool is_full = replica__disk_is_full(r);
-    bool is_damaged = kv_machine_damaged(r->machine) > 0;
+    bool is_damaged = kv_machine_damaged(r->machine) > 0 || r->is_diverged;
     if (is_full == r->is_told_full && is_damaged == r->is_told_damaged)
         return;
     event.fitness.is_full = r->is_told_full = is_full;

@@ -488,6 +488,9 @@ void replica_set_wall_time(struct replica *replica, uint64_t at_ms);
 const struct kv_meta *replica_meta(const struct replica *replica);
 /* The state's hashes at recent log indexes; none for a cluster of one. Borrowed likewise. */
 const struct node_hashes *replica_hashes(const struct replica *replica);
+/* While a majority of the voters has another state, this node is as unfit to lead or to hold a read
+ * lease as one with a corrupt state. */
+void replica_set_diverged(struct replica *replica, bool is_diverged);
 /* Updates the fields that applying an entry changes: indexes, revisions, counts and alarms. */
 void replica_fill_progress(const struct replica *replica, struct node_status *status);
 

@@ -7,7 +7,7 @@ import urllib.error
 import urllib.request
 
 from support import bulk, exits, expect, main, test
-from support.backup import Archive, lead, wait_until_stored
+from support.backup import Archive, wait_until_stored
 from support.cluster import STEADY
 from support.divergence import (
     CLUSTER_ALERT,
@@ -71,14 +71,18 @@ def an_idle_follower_is_named_everywhere_and_repaired(story):
     expect(probe(odd, "/readyz/data_corruption") == 200)
 
 
+def make_leader_diverge(story, cluster):
+    """Both followers receive the same other value, so the leader is in the minority."""
+    odd = cluster.leader()
+    garble_put(story, cluster, dict.fromkeys(cluster.others(odd), WRONG_VALUE))
+    return odd, cluster.others(odd)[0]
+
+
 @test
 def a_leader_is_named_under_load_after_the_key_is_overwritten(story):
     cluster = story.cluster(3, **STEADY, **SHORT_LOG).start()
-    odd, other = cluster.others(cluster.leader())
-    garble_put(story, cluster, {odd: WRONG_VALUE})
+    odd, other = make_leader_diverge(story, cluster)
     other.put("config", VALUE)
-    expect(story.cli("transfer-leader", odd.name, "-addr", other.address).status == 0)
-    cluster.leader(among=[odd])
     ledger = story.ledger()
     load = story.load(other, ledger, writers=1)
     load.wait_for(50)
@@ -89,24 +93,32 @@ def a_leader_is_named_under_load_after_the_key_is_overwritten(story):
 
 
 @test
+def a_diverged_leader_hands_over_and_is_not_chosen_again(story):
+    cluster = story.cluster(3, **STEADY).start()
+    odd, other = make_leader_diverge(story, cluster)
+    expect_reported(story, cluster, odd)
+    cluster.leader(among=cluster.others(odd))
+    count = odd.log().count("became leader")
+    for _ in range(4):
+        wait_until(lambda: story.cli("transfer-leader", "-addr", other.address).status == 0, 60, "a handover")
+        cluster.leader().wait_for_report()
+    expect(odd.log().count("became leader") == count, odd.log())
+
+
+@test
 def the_backup_restores_after_a_diverged_leader_is_repaired(story):
     archive = Archive(story)
     cluster = story.cluster(3, **STEADY, **archive.settings).start()
-    odd, other = cluster.others(wait_until_stored(cluster.leader()))
-    garble_put(story, cluster, {odd: WRONG_VALUE})
-    # If the garbled entry were the archive's last, the new leader might notice it and upload nothing.
-    other.put("later", "0")
     wait_until_stored(cluster.leader())
-    lead(cluster, odd)
-    odd.put("later", "1")
-    wait_until_stored(odd)
+    odd, other = make_leader_diverge(story, cluster)
+    other.put("later", "1")
     problem = expect_reported(story, cluster, odd)
     expect(len(archive.files("base")) == 1)
     repair_member(story, cluster, odd, problem)
     wait_until(lambda: len(archive.files("base")) > 1, 60, "a new base")
     other.put("later", "2")
     wait_until_stored(cluster.leader())
-    expect(archive.keys() == {"config": VALUE, "later": "2"})
+    expect(archive.keys() == {"config": WRONG_VALUE, "later": "2"})
     expect(len(archive.files("base")) <= 3, "each of the two other members takes at most one")
 
 
