@@ -83,12 +83,14 @@ struct rpc_dial_problem rpc_dial_problem(struct rpc_dial *dial) {
     return problem;
 }
 
-/* Logs each change of the reason. */
+/* Logs each change of the reason, but not from one network error to another: for a host that is
+ * off, "no route to host" and a timeout alternate. */
 static void report(struct rpc_dial *dial, const char *address, const char *reason,
                    bool is_refusal) {
     struct rpc_dial_problem problem = {.is_refusal = is_refusal};
     snprintf(problem.text, sizeof problem.text, "%.200s: %.300s", address, reason);
-    if (strcmp(problem.text, dial->problem.text) != 0)
+    bool stays_unreachable = dial->has_reason && !is_refusal && !dial->problem.is_refusal;
+    if (strcmp(problem.text, dial->problem.text) != 0 && !stays_unreachable)
         LOG_LINE(is_refusal ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "cannot connect to a peer",
                  log_text("address", address), log_text("reason", reason), LOG_END);
     set_problem(dial, &problem);
