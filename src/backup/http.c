@@ -36,6 +36,9 @@ struct backup_http *backup__http_new(const char *ca_file, const atomic_bool *is_
     CHECK(http != NULL && curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK);
     *http = (struct backup_http){curl_multi_init(), ca_file, is_cancelled, FIRST_LATENCY_US};
     CHECK(http->multi != NULL);
+#if CURL_AT_LEAST_VERSION(8, 20, 0) /* DNS lookups belong to the multi handle */
+    curl_multi_setopt(http->multi, CURLMOPT_QUICK_EXIT, 1L);
+#endif
     return http;
 }
 
@@ -89,6 +92,7 @@ static void start(struct backup_transfer *t, const struct backup_request *reques
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, SILENCE_S);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, REQUEST_S);
+    curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* a shutdown waits for no DNS lookup */
     curl_easy_setopt(curl, CURLOPT_FRESH_CONNECT, (long)request->is_retry);
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, t->headers);
     curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, request->method);

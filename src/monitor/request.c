@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "monitor/monitor.h"
+#include "monitor/receipt.h"
 #include "version.h"
 
 #include <curl/curl.h>
@@ -40,13 +41,22 @@ void monitor__request_init(void) {
     CHECK(curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK);
 }
 
-static size_t discard(char *data, size_t size, size_t count, void *context) {
-    (void)data, (void)context;
+/* The beginning of a response's body. */
+struct body {
+    char data[MONITOR_BODY_BYTES_MAX];
+    size_t len;
+};
+
+static size_t read_body(char *data, size_t size, size_t count, void *context) {
+    struct body *body = context;
+    size_t len = least(size * count, sizeof body->data - body->len);
+    memcpy(body->data + body->len, data, len);
+    body->len += len;
     return size * count;
 }
 
 /* Redirects are not followed, because one to a login page would look like a success. */
-static CURL *prepare(const char *url) {
+static CURL *prepare(const char *url, struct body *body) {
     const char *ca_file = getenv("SSL_CERT_FILE"); /* the release's launcher sets it */
     CURL *curl = curl_easy_init();
     CHECK(curl != NULL);
@@ -56,7 +66,8 @@ static CURL *prepare(const char *url) {
     curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, REQUEST_S);
     curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* a shutdown waits for no DNS lookup */
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, discard);
+    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, read_body);
+    curl_easy_setopt(curl, CURLOPT_WRITEDATA, body);
     if (ca_file && *ca_file)
         curl_easy_setopt(curl, CURLOPT_CAINFO, ca_file);
     return curl;
@@ -76,7 +87,8 @@ static CURLcode run(CURLM *multi, const atomic_bool *is_cancelled) {
 }
 
 /* libcurl's detailed messages name the host, so this uses the constant ones. */
-static struct failure explain(CURL *curl, CURLcode result) {
+static struct failure explain(CURL *curl, CURLcode result, const struct body *body) {
+    const char *refusal = monitor__find_refusal(bytes_of(body->data, body->len));
     struct failure failure = {""};
     long status = 0, proxy_status = 0;
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
@@ -88,14 +100,20 @@ static struct failure explain(CURL *curl, CURLcode result) {
     else if (status >= 300)
         failure_print(&failure, "the response has HTTP status %ld%s", status,
                       status < 400 ? ", and redirects are not followed" : "");
+    else if (refusal)
+        failure_print(&failure, "%s", refusal);
     return failure;
 }
 
 struct failure monitor__request(const char *url, const atomic_bool *is_cancelled) {
-    CURL *curl = prepare(url);
+    struct body body = {0};
+    CURL *curl = prepare(url, &body);
     CURLM *multi = curl_multi_init();
     CHECK(multi != NULL && curl_multi_add_handle(multi, curl) == CURLM_OK);
-    struct failure failure = explain(curl, run(multi, is_cancelled));
+#if CURL_AT_LEAST_VERSION(8, 20, 0) /* DNS lookups belong to the multi handle */
+    curl_multi_setopt(multi, CURLMOPT_QUICK_EXIT, 1L);
+#endif
+    struct failure failure = explain(curl, run(multi, is_cancelled), &body);
     curl_multi_remove_handle(multi, curl);
     curl_easy_cleanup(curl);
     curl_multi_cleanup(multi);

@@ -23,12 +23,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         monitor.paths.append(self.path)
         monitor.responds.wait()
         status = monitor.status if self.path.endswith(PATH) else 404
-        if status == 200:
+        if status == 200 and not monitor.refusal:
             monitor.pings.append(time.monotonic())
         self.send_response(status)
         self.send_header("Location", monitor.url)
         self.end_headers()
-        self.wfile.write(self.path.encode())
+        self.wfile.write((monitor.refusal or self.path).encode())
 
     def do_CONNECT(self):
         """As a proxy, it refuses tunnels."""
@@ -41,6 +41,7 @@ class Monitor(http.server.ThreadingHTTPServer):
         self.paths = []  # of all requests
         self.pings = []  # the times of the accepted ones
         self.status = 200
+        self.refusal = None  # the body of responses to requests that it does not record
         self.responds = threading.Event()
         self.responds.set()
         if certificate:
