@@ -9,7 +9,6 @@
 #include <time.h>
 
 #define DAY_S ((uint64_t)24 * 60 * 60)
-#define NOTICE_S_MAX (30 * DAY_S)
 #define CHECK_MS 1000
 
 static struct {
@@ -21,11 +20,6 @@ static struct {
     uint64_t warned_at_s;
     uint64_t warned_expiry_s; /* the expiry that the last warning named */
 } followed;
-
-static bool is_near(uint64_t issued_at_s, uint64_t expires_at_s, uint64_t now_s) {
-    uint64_t lifetime_s = expires_at_s - least(issued_at_s, expires_at_s);
-    return now_s + least(lifetime_s / 10, NOTICE_S_MAX) >= expires_at_s;
-}
 
 static void read_certificate(void) {
     followed.generation = rpc_client_credentials_generation(followed.credentials);
@@ -46,7 +40,7 @@ static void warn_if_due(void) {
     uint64_t expires_at_s = followed.certificate.expires_at_s;
     bool has_warned =
         followed.warned_expiry_s == expires_at_s && now_s < followed.warned_at_s + DAY_S;
-    if (has_warned || !is_near(followed.certificate.issued_at_ms / 1000, expires_at_s, now_s))
+    if (has_warned || now_s < node_certificate_due_at_s(&followed.certificate))
         return;
     followed.warned_at_s = now_s;
     followed.warned_expiry_s = expires_at_s;

@@ -31,7 +31,8 @@ struct caretaker {
     uint64_t loads_logged[CREDENTIALS_USES];
     _Atomic bool has_invalid_certificates;
     _Atomic bool is_hurried;
-    _Atomic uint64_t certificates_end_s; /* 0: there are none */
+    _Atomic uint64_t certificates_end_s;      /* 0: there are none */
+    _Atomic uint64_t certificates_near_end_s; /* 0: none is near its end */
     _Atomic uint64_t disk_free_bytes;
     _Atomic uint64_t disk_total_bytes; /* 0: not known */
     _Atomic bool misses_directory;
@@ -46,8 +47,6 @@ struct caretaker {
 static void warn(struct caretaker *c, const struct rpc_tls *tls, uint64_t end_s) {
     uint64_t now_s = clock_unix_ms() / 1000;
     uint64_t left_s = end_s > now_s ? end_s - now_s : 0;
-    if (left_s >= CARETAKER_WARN_DAYS * DAY_S)
-        return;
     c->warned_ms = clock_ms();
     if (left_s == 0)
         log_error("a certificate has expired: new connections will fail",
@@ -90,26 +89,33 @@ static void report_load(struct caretaker *c, enum credentials_use use,
              log_text("use", uses[use]), log_text("certificate", status->certificate));
 }
 
+/* 0 stands for no expiry. */
+static bool is_earlier(uint64_t at_s, uint64_t known_s) {
+    return at_s != 0 && (known_s == 0 || at_s < known_s);
+}
+
 static void look_at_certificates(struct caretaker *c) {
-    struct rpc_credentials_status status, first = {0}, invalid = {0};
+    struct rpc_credentials_status status, due = {0}, invalid = {0};
+    uint64_t end_s = 0;
     keyring_reload(c->credentials->keyring, c->credentials->of, CREDENTIALS_USES, invalid.problem);
     for (enum credentials_use i = 0; i < CREDENTIALS_USES; i++) {
         if (c->credentials->of[i] == NULL)
             continue;
         rpc_credentials_read(c->credentials->of[i], &status);
         report_load(c, i, &status);
-        if (first.tls == NULL || status.expires_at_s < first.expires_at_s)
-            first = status;
+        if (is_earlier(status.expiry.end_s, end_s))
+            end_s = status.expiry.end_s;
+        if (is_earlier(status.expiry.near_end_s, due.expiry.near_end_s))
+            due = status;
         if (status.problem[0] != '\0' || status.refusal[0] != '\0')
             invalid = status;
     }
     report_problem(c, &invalid, atomic_exchange(&c->is_hurried, false));
-    if (first.tls == NULL)
-        return;
-    bool is_renewed =
-        first.expires_at_s != atomic_exchange(&c->certificates_end_s, first.expires_at_s);
-    if (is_renewed || c->warned_ms + DAY_S * 1000 <= clock_ms())
-        warn(c, first.tls, first.expires_at_s);
+    atomic_store(&c->certificates_end_s, end_s);
+    uint64_t near_end_s = due.expiry.near_end_s;
+    bool is_new = near_end_s != atomic_exchange(&c->certificates_near_end_s, near_end_s);
+    if (near_end_s != 0 && (is_new || c->warned_ms + DAY_S * 1000 <= clock_ms()))
+        warn(c, due.tls, near_end_s);
 }
 
 /* ---- The directory ------------------------------------------------------------------------- */
@@ -211,6 +217,10 @@ void caretaker_read(const struct caretaker *c, struct node_resources *resources)
     resources->certificates_end_s = end_s > 0 ? end_s : NODE_UNKNOWN;
     resources->disk_free_bytes = is_known ? atomic_load(&c->disk_free_bytes) : NODE_UNKNOWN;
     resources->disk_total_bytes = is_known ? atomic_load(&c->disk_total_bytes) : NODE_UNKNOWN;
+}
+
+uint64_t caretaker_certificates_near_end_s(const struct caretaker *c) {
+    return atomic_load(&c->certificates_near_end_s);
 }
 
 bool caretaker_misses_directory(const struct caretaker *c) {

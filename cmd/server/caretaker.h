@@ -3,8 +3,8 @@
  *
  * - The data directory must stay in its place. If it was moved, removed or replaced, the next
  *   start would not find what is written now, so the server stops.
- * - Certificates expire. When less than CARETAKER_WARN_DAYS are left, the log warns at the start
- *   and once a day. It also reports each reload, and warns while the files are invalid.
+ * - Certificates expire. While one is near its end, the log warns at the start and once a day. It
+ *   also reports each reload, and warns while the files are invalid.
  * - The disk fills up.
  * - A CPU limit or the hypervisor may deny the node the CPU. */
 #ifndef PHALANX_SERVER_CARETAKER_H
@@ -13,8 +13,6 @@
 #include "node/node_report.h"
 #include "server/credentials.h"
 #include "store/store.h"
-
-#define CARETAKER_WARN_DAYS 30
 
 struct caretaker;
 
@@ -29,6 +27,9 @@ void caretaker_hurry(struct caretaker *caretaker);
 
 /* Fill in what was found last of the disk and the certificates. Any thread; does not wait. */
 void caretaker_read(const struct caretaker *caretaker, struct node_resources *resources);
+
+/* As in node_report. Any thread. */
+uint64_t caretaker_certificates_near_end_s(const struct caretaker *caretaker);
 
 /* The CPU shortage as of the last sample. Any thread. */
 struct node_cpu caretaker_cpu(struct caretaker *caretaker);

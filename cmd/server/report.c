@@ -1,5 +1,6 @@
 #include "server/report.h"
 
+#include "base/excess.h"
 #include "os/process.h"
 #include "raft/tolerance.h"
 #include "server/internal.h"
@@ -12,9 +13,6 @@
 /* A report that is made early, sooner than this after the last one, leaves the rates as they
  * are. */
 #define RATE_MS_MIN 500
-
-/* About what the state file needs for a key, besides its name and value. */
-#define KEY_OVERHEAD_BYTES 100
 
 void reporter_init(struct reporter *reporter) {
     CHECK(pthread_mutex_init(&reporter->mutex, NULL) == 0);
@@ -133,24 +131,22 @@ static void fill_calls(struct server *s, uint64_t now_ms) {
     admission_read(rpc_server_admission(s->rpc), report->admission);
 }
 
-/* With the default retention, everything but the live keys gives way before the disk is full. */
-static uint64_t reclaimable_bytes(const struct server *s, const struct node_status *status) {
-    if (!s->replica || !replica_compacts_early(s->replica))
-        return 0;
+/* With the default retention, all but the live data gives way before the disk or quota is full. */
+static void fill_reclaimable(struct server *s, const struct node_status *status) {
+    struct node_report *report = &s->reporter.report;
+    bool gives_way = s->replica && replica_compacts_early(s->replica);
     uint64_t file_bytes = status->log_file_bytes + status->state_file_bytes;
-    uint64_t live_bytes = status->key_value_bytes + status->key_count * KEY_OVERHEAD_BYTES;
-    return file_bytes - least(file_bytes, live_bytes);
+    report->reclaimable_bytes = gives_way ? excess(file_bytes, health_live_bytes_min(status)) : 0;
+    report->expendable_bytes = gives_way ? health_expendable_bytes(status) : 0;
 }
 
-static void fill_disk_trend(struct server *s, const struct node_status *status, uint64_t now_ms,
-                            struct node_resources *resources) {
+static void fill_disk_trend(struct server *s, uint64_t now_ms, struct node_resources *resources) {
     const struct disk_sample sample = {.at_ms = now_ms,
                                        .free_bytes = resources->disk_free_bytes,
-                                       .reclaimable_bytes = reclaimable_bytes(s, status)};
+                                       .reclaimable_bytes = s->reporter.report.reclaimable_bytes};
     if (sample.free_bytes != NODE_UNKNOWN)
         disk_trend_add(&s->reporter.disk_trend, sample);
     resources->disk_full_in_ms = disk_trend_full_in_ms(&s->reporter.disk_trend);
-    s->reporter.report.reclaimable_bytes = sample.reclaimable_bytes;
 }
 
 /* ---- Members --------------------------------------------------------------------------------- */
@@ -297,6 +293,15 @@ static void fill_settings(struct server *s) {
     report->unix_ms = clock_unix_ms();
 }
 
+static void fill_certificates(struct server *s) {
+    struct node_report *report = &s->reporter.report;
+    const struct rpc_expiry clients = rpc_client_certificates_expiry();
+    report->has_invalid_certificates = caretaker_has_invalid_certificates(s->caretaker);
+    report->certificates_near_end_s = caretaker_certificates_near_end_s(s->caretaker);
+    report->client_certificates_end_s = clients.end_s;
+    report->client_certificates_near_end_s = clients.near_end_s;
+}
+
 /* ---- Gossip ---------------------------------------------------------------------------------- */
 
 static void fill_gossip_member(const struct gossip_member *member, uint64_t now_ms,
@@ -368,7 +373,8 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     self->digest = before;
     snprintf(self->address, sizeof self->address, "%s", s->address);
     fill_self(s, status, &self->digest);
-    fill_disk_trend(s, status, now_ms, &self->digest.resources);
+    fill_reclaimable(s, status);
+    fill_disk_trend(s, now_ms, &self->digest.resources);
     fill_settings(s);
     fill_calls(s, now_ms);
     fill_rates(s, status, now_ms, &self->digest);
@@ -383,10 +389,9 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     fill_gossip(s, now_ms);
     rpc_connections_read(&report->connections);
     report->connections.without_bbr = peers_links_without_bbr(s->peers);
-    report->has_invalid_certificates = caretaker_has_invalid_certificates(s->caretaker);
     report->cpu = caretaker_cpu(s->caretaker);
     report->keys = keyring_read(s->credentials->keyring);
-    report->client_certificates_end_s = rpc_client_certificates_end_s();
+    fill_certificates(s);
     report->tls_refusals_total = rpc_tls_failures_total();
     report->audit_lost_total = auth_audit_lost_total();
     report->is_open_by_none = settings_lists_none(s->settings);

@@ -7,6 +7,7 @@
 #include "runtime/damage.h"
 #include "server/internal.h"
 #include "server/readiness.h"
+#include "server/restarts.h"
 #include "version.h"
 
 #include <stdio.h>
@@ -460,6 +461,8 @@ static int run(const struct settings *settings, const struct credentials *creden
     if (is_started)
         serve(&s);
     stop(&s);
+    if (is_started && s.exit_status == SERVER_EXIT_STOPPED)
+        restarts_note_graceful_shutdown(settings->data_dir, &s.reporter.report);
     if (is_started)
         log_info("stopped");
     s.actions.stage = ACTIONS_CLOSED;

@@ -2,6 +2,7 @@
 #include "os/logger.h"
 #include "server/internal.h"
 #include "server/protections.h"
+#include "server/restarts.h"
 #include "server/settings/backup.h"
 #include "server/settings/seeds.h"
 
@@ -90,7 +91,8 @@ static enum status start_backup(struct server *s) {
 static void start_monitor(struct server *s) {
     const struct settings *settings = s->settings;
     if (settings->monitor_url[0] != '\0')
-        s->reporter.monitor = monitor_new(settings->monitor_url, settings->monitor_interval_ms);
+        s->reporter.monitor = monitor_new(settings->monitor_url, settings->monitor_interval_ms,
+                                          settings->monitor_ignore);
 }
 
 /* The other nodes that PEERS names with an address. */
@@ -201,6 +203,8 @@ static enum status count_start(struct server *s) {
     if (status == STATUS_DISK_FULL)
         log_error("no disk space to record this start",
                   log_text("data_dir", s->settings->data_dir));
+    if (status == STATUS_OK)
+        restarts_note_start(s->settings->data_dir, &s->reporter.report);
     return status;
 }
 

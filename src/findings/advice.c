@@ -9,8 +9,11 @@ const struct findings_advice findings__advice[] = {
     {"PhalanxNodeDown",
      "start the node, or check its network and `DEBUG_ADDR`"},
     {"PhalanxNoLeader",
-     "start or reconnect a quorum of the voters; the dashboard's connection matrix shows which "
-     "of them are connected"},
+     "start or reconnect the other voters; if they have exited, their logs say what to do. If "
+     "their data is lost, keep them down, and stop the remaining servers (with Helm, set "
+     "maintenance=true). On the data directory of each, run `phalanx recover DIR -data-dir DIR "
+     "-backup URL`, which also applies the servers' BACKUP_URL if they have one. See how to "
+     "start the new cluster (docs/recovery.md#quorum-loss)"},
     {"PhalanxSealed",
      "follow the message in `phalanx status`, and choose a cluster or lift the seal "
      "(docs/automatic-restore.md#a-sealed-cluster)"},
@@ -28,9 +31,9 @@ const struct findings_advice findings__advice[] = {
      "let the node repair itself. If the corruption recurs, replace the disk, but only while "
      "`phalanx ok-to-stop NAME` succeeds"},
     {"PhalanxMemberDiverged",
-     "if the member is the leader, first run `phalanx transfer-leader`. Once `phalanx ok-to-stop"
-     " NAME` succeeds, stop it, and start it once with --rejoin, which sets its data aside and "
-     "fetches the cluster's. See how to repair different data "
+     "if the member is still the leader, first run `phalanx transfer-leader`. Once `phalanx "
+     "ok-to-stop NAME` succeeds, stop it, and start it once with --rejoin, which sets its data "
+     "aside and fetches the cluster's. See how to repair different data "
      "(docs/recovery.md#members-have-different-data)"},
     {"PhalanxClusterDiverged",
      "start or reconnect any missing voter, so that a majority can name the diverged member. If "
@@ -51,10 +54,16 @@ const struct findings_advice findings__advice[] = {
      "restart or replace the unreachable voters now, and keep all other members running"},
     {"PhalanxCertificatesEnd",
      "renew the certificate now; no restart is needed"},
+    {"PhalanxMemberFlapping",
+     "read why it stops, in its log and in that of its supervisor: look for an out-of-memory "
+     "kill, a failing liveness probe or a stack trace. If its uptime in `phalanx status` is "
+     "long, check its network and CPU. Keep all other members running"},
     {"PhalanxOneWay",
      "check the routes and firewalls of both nodes"},
     {"PhalanxVoterAway",
-     "start the voter, check its network, or replace it as `phalanx doctor` describes"},
+     "start it, or check its log and its network. If it is lost for good and the others have a "
+     "quorum, run `phalanx member remove NAME`, and start a new node with the same settings and "
+     "an empty data directory"},
     {"PhalanxNotReady",
      "read the node's /ready page, which says what it waits for"},
     {"PhalanxBackup",
@@ -104,7 +113,7 @@ const struct findings_advice findings__advice[] = {
     {"PhalanxFollowerBehind",
      "check the voter's disk, CPU and network"},
     {"PhalanxLinkBroken",
-     "check the network between the two nodes"},
+     "check the network and the firewalls between the two nodes"},
     {"PhalanxSlowCommits",
      "look for a slow disk or an overloaded node in `phalanx status -all`"},
     {"PhalanxRefusedRequests",
@@ -135,7 +144,8 @@ const struct findings_advice findings__advice[] = {
      "finish the rotation in the documented order (docs/tls.md#rotate-the-key); a skipped step "
      "disconnects members"},
     {"PhalanxClientCertificates",
-     "renew the certificate that `phalanx clients` lists first"},
+     "renew that certificate; `phalanx clients` lists each with its expiry. Reconnect the "
+     "client, if it keeps using the old one"},
     {"PhalanxCertificates",
      "renew the certificate; no restart is needed"},
     {"PhalanxManySessions",

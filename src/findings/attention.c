@@ -1,5 +1,6 @@
 /* Which findings need an operator. Most do as soon as they show; this file lists the exceptions. */
-#include "findings/findings.h"
+#include "base/bytes.h"
+#include "findings/internal.h"
 
 #include <string.h>
 
@@ -61,10 +62,42 @@ static bool needs_operator(const struct node_report *report, const struct node_f
     return true;
 }
 
+/* Removes the first name from the list, and returns it. Empty: there is none. */
+static struct bytes take_name(const char **list) {
+    const char *name = *list + strspn(*list, ", ");
+    size_t len = strcspn(name, ", ");
+    *list = name + len;
+    return bytes_of(name, len);
+}
+
+static bool is_alert(struct bytes name) {
+    for (size_t i = 0; i < findings__advice_count; i++)
+        if (bytes_equal(name, bytes_of_text(findings__advice[i].name)))
+            return true;
+    return false;
+}
+
+bool findings_are_alerts(const char *list) {
+    for (struct bytes name = take_name(&list); name.len > 0; name = take_name(&list))
+        if (!is_alert(name))
+            return false;
+    return true;
+}
+
+static bool is_listed(const char *list, const struct node_finding *finding) {
+    for (struct bytes name = take_name(&list); name.len > 0; name = take_name(&list))
+        if (bytes_equal(name, bytes_of_text(finding->name)))
+            return true;
+    return false;
+}
+
 const struct node_finding *findings_needing_operator(const struct node_report *report,
-                                                     uint64_t restart_ms) {
-    for (size_t i = 0; i < report->findings.count; i++)
-        if (needs_operator(report, &report->findings.list[i], restart_ms))
-            return &report->findings.list[i];
+                                                     uint64_t restart_ms, const char *ignored) {
+    for (size_t i = 0; i < report->findings.count; i++) {
+        const struct node_finding *finding = &report->findings.list[i];
+        if (needs_operator(report, finding, restart_ms) &&
+            !(ignored && is_listed(ignored, finding)))
+            return finding;
+    }
     return NULL;
 }

@@ -28,6 +28,7 @@ struct findings_totals {
     uint64_t refused_messages;
     uint64_t refused_nodes;
     uint64_t refused_connections;
+    uint64_t requests;
     uint64_t refused_requests;
     uint64_t audit_lost;
     struct node_late {
@@ -47,6 +48,21 @@ struct findings_case {
     struct node_finding finding;
 };
 
+#define FINDINGS_RETURNS_MAX ((size_t)64)
+
+/* How steadily a member has been connected to this node; or this node to a quorum. */
+struct findings_presence {
+    char name[NAME_BYTES_MAX]; /* empty: unused */
+    enum findings_attendance {
+        FINDINGS_UNJUDGED, /* absent since the first look, or while this node had no quorum */
+        FINDINGS_PRESENT,
+        FINDINGS_ABSENT,
+    } attendance;
+    uint64_t present_at_ms; /* when its current process was first seen to be connected */
+    size_t return_count;    /* noted so far; a ring */
+    uint64_t returned_at_ms[FINDINGS_RETURNS_MAX];
+};
+
 #define FINDINGS_CASES_MAX ((size_t)64)
 #define FINDINGS_MINUTES ((size_t)61)
 
@@ -60,6 +76,7 @@ struct findings {
         uint64_t at_ms;
         uint64_t last_index; /* of the leader's log */
     } marks[2];              /* the newest first */
+    struct findings_presence presences[MEMBERS_MAX + 1];
 };
 
 /* Judge what this node is to judge, about once a second. The worst comes first. */
@@ -74,9 +91,13 @@ void findings_merge(struct node_findings *all, const struct node_finding *told, 
 bool findings_is_notice(const struct node_finding *finding);
 
 /* The worst of the report's findings that needs an operator, or NULL. A notice never does. What a
- * member's restart causes does after `restart_ms`, and a finding of a later version at once. */
+ * member's restart causes does after `restart_ms`, and a finding of a later version at once. Those
+ * that `ignored` names do not count; it is a list as below, or NULL. */
 const struct node_finding *findings_needing_operator(const struct node_report *report,
-                                                     uint64_t restart_ms);
+                                                     uint64_t restart_ms, const char *ignored);
+
+/* Whether `list` holds only names of alerts, with commas or spaces between them. */
+bool findings_are_alerts(const char *list);
 
 /* Ends advice that needs a restart of members. */
 #define FINDINGS_ROLLING_RESTART \

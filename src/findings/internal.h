@@ -94,6 +94,7 @@ void findings__leader_misplaced(struct findings_look *look);
 void findings__versions(struct findings_look *look);
 void findings__clocks(struct findings_look *look);
 
+void findings__flapping(struct findings_look *look);
 void findings__one_way(struct findings_look *look);
 void findings__not_ready(struct findings_look *look);
 void findings__disk_full(struct findings_look *look);

@@ -30,11 +30,10 @@
 /* Of SESSIONS_MAX. */
 #define LIMIT_SESSIONS_PERCENT 75
 
-/* Until a certificate expires: time to plan, and time to act. */
-#define LIMIT_CERTIFICATE_DAYS 14
+/* A certificate that is near its end (node_certificate.h) becomes critical this long before it. */
 #define LIMIT_CERTIFICATE_HOURS 24
 
-/* Of STATE_MAX_MB. */
+/* Of STATE_MAX_MB, without the history that gives way. */
 #define LIMIT_QUOTA_PERCENT 80
 
 /* Of the volume is in use, and less than this is free. */
@@ -46,6 +45,17 @@
 
 /* Messages of nodes, and requests of clients, that a node refuses. */
 #define LIMIT_REFUSED_PER_S 1
+
+/* Of its requests, a node must also refuse more than this. A busy node always has a few clients
+ * whose deadlines are too short. */
+#define LIMIT_REFUSED_PER_MILLE 1
+
+/* Restarts or absences of a member within an hour. A rolling restart causes one, and a key rotation
+ * three. */
+#define LIMIT_INTERRUPTIONS 9
+
+/* A member has stopped flapping once it has run and stayed connected for this long. */
+#define LIMIT_STEADY_MINUTES 10
 
 /* The age of the oldest write that is not in the backup. */
 #define LIMIT_BACKUP_LAG_S 10

@@ -1,4 +1,5 @@
 /* What a node judges of itself. */
+#include "base/excess.h"
 #include "base/text.h"
 #include "findings/internal.h"
 #include "findings/limits.h"
@@ -132,14 +133,9 @@ void findings__not_ready(struct findings_look *look) {
                        "%s {is|was} not ready: it {is|was} catching up", status->name);
 }
 
-/* How long the node's certificates are good for. */
-static uint64_t certificates_left_s(const struct findings_look *look) {
-    const struct node_member *self = findings__self(look);
-    uint64_t end_s = self ? self->digest.resources.certificates_end_s : NODE_UNKNOWN;
-    uint64_t now_s = look->view->report->unix_ms / 1000;
-    if (end_s == NODE_UNKNOWN)
-        return NODE_UNKNOWN;
-    return end_s > now_s ? end_s - now_s : 0;
+/* The time until `end_s`, which is 0 if no certificate is near its end. NODE_UNKNOWN then. */
+static uint64_t seconds_left(const struct findings_look *look, uint64_t end_s) {
+    return end_s == 0 ? NODE_UNKNOWN : excess(end_s, look->view->report->unix_ms / 1000);
 }
 
 static void tell_certificates(struct findings_look *look, uint64_t left_s) {
@@ -197,10 +193,9 @@ void findings__key_rotation(struct findings_look *look) {
 
 /* Every user can read findings, so this one names no client. */
 void findings__client_certificates(struct findings_look *look) {
-    uint64_t end_s = look->view->report->client_certificates_end_s;
-    uint64_t left_s = end_s - least(end_s, look->view->report->unix_ms / 1000);
+    uint64_t left_s = seconds_left(look, look->view->report->client_certificates_near_end_s);
     char in[TEXT_DURATION_BYTES];
-    if (end_s > 0 && left_s < (uint64_t)LIMIT_CERTIFICATE_DAYS * 86400)
+    if (left_s != NODE_UNKNOWN)
         findings__find(look, findings__self(look), UINT64_MAX - left_s,
                        "the certificate of a client of %s %s%s: `phalanx clients` names it",
                        look->view->status->name,
@@ -209,16 +204,15 @@ void findings__client_certificates(struct findings_look *look) {
 }
 
 void findings__certificates_end(struct findings_look *look) {
-    uint64_t left_s = certificates_left_s(look);
+    uint64_t left_s = seconds_left(look, look->view->report->certificates_near_end_s);
     if (left_s < (uint64_t)LIMIT_CERTIFICATE_HOURS * 3600)
         tell_certificates(look, left_s);
 }
 
 /* Until PhalanxCertificatesEnd says it. */
 void findings__certificates(struct findings_look *look) {
-    uint64_t left_s = certificates_left_s(look);
-    if (left_s >= (uint64_t)LIMIT_CERTIFICATE_HOURS * 3600 &&
-        left_s < (uint64_t)LIMIT_CERTIFICATE_DAYS * 86400)
+    uint64_t left_s = seconds_left(look, look->view->report->certificates_near_end_s);
+    if (left_s >= (uint64_t)LIMIT_CERTIFICATE_HOURS * 3600 && left_s != NODE_UNKNOWN)
         tell_certificates(look, left_s);
 }
 
@@ -268,10 +262,13 @@ void findings__refused_requests(struct findings_look *look) {
     const struct node_load *load = &look->view->report->load;
     const struct node_client *client = flooding_client(load);
     const char *name = look->view->status->name;
-    uint64_t now = findings__now(look->view).refused_requests;
-    uint64_t rate = per_second(now - findings__before(look, 1)->refused_requests, 1);
+    const struct findings_totals now = findings__now(look->view);
+    const struct findings_totals *before = findings__before(look, 1);
+    uint64_t count = now.refused_requests - before->refused_requests;
+    uint64_t rate = per_second(count, 1);
     char reason[160], size[TEXT_SIZE_BYTES];
-    if (rate <= LIMIT_REFUSED_PER_S)
+    if (rate <= LIMIT_REFUSED_PER_S ||
+        count * 1000 <= (now.requests - before->requests) * LIMIT_REFUSED_PER_MILLE)
         return;
     look->is_effect = client == NULL;
     if (client)

@@ -25,6 +25,7 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxArchiveShared",      CRITICAL, ITSELF, CAUSE,    0,   0, "backup",   "",                    findings__archive_shared},
     {"PhalanxNoFailureLeft",      CRITICAL, LEADER, EFFECT,  10,   0, "topology", "",                    findings__no_failure_left},
     {"PhalanxCertificatesEnd",    CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "certificates_end_ms", findings__certificates_end},
+    {"PhalanxMemberFlapping",     WARNING,  ITSELF, CAUSE,    0,   0, "timeline", "",                    findings__flapping},
     {"PhalanxOneWay",             WARNING,  ITSELF, CAUSE,   20,  60, "matrix",   "rtt_ms",              findings__one_way},
     {"PhalanxVoterAway",          WARNING,  LEADER, EFFECT,  10,   0, "peers",    "age_ms",              findings__voter_away},
     {"PhalanxNotReady",           WARNING,  ITSELF, EFFECT,  30,   0, "peers",    "ready",               findings__not_ready},

@@ -1,4 +1,5 @@
 /* Findings about a node's disk space and storage quota. */
+#include "base/excess.h"
 #include "base/text.h"
 #include "findings/internal.h"
 #include "findings/limits.h"
@@ -38,12 +39,14 @@ void findings__disk_full(struct findings_look *look) {
     }
 }
 
+/* History that gives way fills the quota by design, so it does not count. */
 void findings__quota(struct findings_look *look) {
     const struct node_status *status = look->view->status;
     char quota[TEXT_SIZE_BYTES];
     if (status->state_bytes_max == 0 || node_status_is_over_quota(status))
         return;
-    uint64_t percent = status->state_used_bytes * 100 / status->state_bytes_max;
+    uint64_t kept_bytes = excess(status->state_used_bytes, look->view->report->expendable_bytes);
+    uint64_t percent = kept_bytes * 100 / status->state_bytes_max;
     if (percent >= LIMIT_QUOTA_PERCENT)
         findings__find(look, findings__self(look), percent,
                        "%s {uses|used} %" PRIu64 " %% of its storage quota of %s%s", status->name,

@@ -5,12 +5,12 @@
 
 #define MINUTE_MS 60000
 
-static uint64_t refused_requests(const struct node_report *report) {
-    uint64_t count = 0;
+static void count_requests(const struct node_report *report, struct findings_totals *totals) {
     for (size_t i = 0; i < report->method_count; i++)
-        for (unsigned code = 0; code < NODE_CODES; code++)
-            count += is_overload(code) ? report->methods[i].codes[code] : 0;
-    return count;
+        for (unsigned code = 0; code < NODE_CODES; code++) {
+            totals->requests += report->methods[i].codes[code];
+            totals->refused_requests += is_overload(code) ? report->methods[i].codes[code] : 0;
+        }
 }
 
 struct findings_totals findings__now(const struct findings_view *view) {
@@ -24,9 +24,9 @@ struct findings_totals findings__now(const struct findings_view *view) {
         .refused_messages = view->status->refused_messages_total,
         .refused_nodes = view->status->refused_nodes_total,
         .refused_connections = report->connections.refused_total,
-        .refused_requests = refused_requests(report),
         .audit_lost = report->audit_lost_total,
     };
+    count_requests(report, &totals);
     for (size_t i = 0; i < report->member_count; i++)
         totals.late[i] =
             (struct node_late){report->members[i].identity, report->members[i].late_ms};

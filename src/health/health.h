@@ -165,6 +165,11 @@ raft_index health_peer_progress(const struct node_report *report);
 /* Whether a peer counts as reachable. A silent connection does not, even if it is still open. */
 bool health_is_reachable(const struct node_member *peer, uint64_t election_timeout_ms);
 
+/* Estimates of the state's parts: the least that its live data takes, and how much of
+ * `state_used_bytes` a compaction of all history would free. */
+uint64_t health_live_bytes_min(const struct node_status *status);
+uint64_t health_expendable_bytes(const struct node_status *status);
+
 struct health_space {
     enum node_space quorum; /* what the best quorum of the voters has */
     bool is_cluster_full;   /* as in node_status */

@@ -55,11 +55,11 @@ static void print_fingerprint(const char *url, struct node_monitor *shown) {
     (void)snprintf(shown->fingerprint, sizeof shown->fingerprint, "%02x%02x", digest[0], digest[1]);
 }
 
-struct monitor *monitor_new(const char *url, uint64_t interval_ms) {
+struct monitor *monitor_new(const char *url, uint64_t interval_ms, const char *ignored) {
     struct monitor *m = calloc(1, sizeof *m);
     CHECK(m != NULL);
     m->url = url;
-    m->schedule.interval_ms = interval_ms;
+    m->schedule = (struct monitor_schedule){.interval_ms = interval_ms, .ignored = ignored};
     print_fingerprint(url, &m->shown);
     monitor__request_init();
     worker_start(&m->worker, "monitor", send_requests, m);

@@ -13,8 +13,9 @@ struct monitor;
 /* Whether `text` is one http or https URL that can be requested as it is. */
 bool monitor_is_url(const char *text);
 
-/* Borrows `url`, which monitor_is_url() has accepted, until monitor_free(). */
-struct monitor *monitor_new(const char *url, uint64_t interval_ms);
+/* Borrows `url`, which monitor_is_url() has accepted, and the list of alerts that are `ignored`,
+ * until monitor_free(). */
+struct monitor *monitor_new(const char *url, uint64_t interval_ms, const char *ignored);
 
 /* Abandons a request in flight. */
 void monitor_free(struct monitor *monitor);

@@ -4,10 +4,11 @@
 
 #include "node/node_report.h"
 
-/* The caller sets `interval_ms`, and zeroes the rest. */
+/* The caller sets `interval_ms` and `ignored`, and zeroes the rest. */
 struct monitor_schedule {
     uint64_t interval_ms;
-    uint64_t due_at_ms; /* of the next request; 0: this node is not the leader */
+    const char *ignored; /* MONITOR_IGNORE; may be NULL */
+    uint64_t due_at_ms;  /* of the next request; 0: this node is not the leader */
 };
 
 struct monitor_decision {

@@ -22,4 +22,8 @@ struct node_certificate {
     uint64_t expires_at_s;
 };
 
+/* From this moment on, in seconds since 1970, the certificate is near its end: in the last tenth of
+ * its lifetime, and in its last 30 days. Automatic renewals come earlier. */
+uint64_t node_certificate_due_at_s(const struct node_certificate *certificate);
+
 #endif

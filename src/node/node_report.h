@@ -386,6 +386,14 @@ struct node_keys {
     char settled[13];          /* the last cluster key that it listed alone; empty: not known */
 };
 
+/* A start of this node other than its first. */
+struct node_restart {
+    uint64_t at_ms;      /* since 1970; 0: none */
+    bool is_after_crash; /* the process before it did not shut down gracefully */
+};
+
+#define NODE_RESTARTS_MAX ((size_t)16)
+
 struct node_report {
     uint64_t unix_ms;         /* when this report was made; 0: never */
     const char *etcd_version; /* constant: of etcd's API */
@@ -418,17 +426,23 @@ struct node_report {
     struct node_connections connections;
     struct node_cpu cpu;
     uint64_t reclaimable_bytes; /* of the disk: the log and history that give way when needed */
-    uint64_t health_successes_total; /* responses of etcd's /health */
+    uint64_t expendable_bytes;  /* of state_used_bytes: the history that gives way to new writes */
+    struct node_restart restarts[NODE_RESTARTS_MAX]; /* the newest first */
+    uint64_t health_successes_total;                 /* responses of etcd's /health */
     uint64_t health_failures_total;
     struct node_backup backup;
     struct node_monitor monitor;
     struct node_protections protections;
     struct node_keys keys;
     uint64_t client_certificates_end_s; /* the first expiry, since 1970; 0: no client has one */
-    char dropped_protections[160];      /* on at an earlier start, and off now; with commas */
-    uint64_t audit_lost_total;          /* audit lines that were dropped */
-    uint64_t tls_refusals_total;        /* failed handshakes, incoming and outgoing */
-    bool is_open_by_none;               /* a key setting lists `none` */
+    /* The first expiry among the certificates that are near their end (node_certificate.h), of this
+     * node and of its clients; 0: none is. */
+    uint64_t certificates_near_end_s;
+    uint64_t client_certificates_near_end_s;
+    char dropped_protections[160]; /* on at an earlier start, and off now; with commas */
+    uint64_t audit_lost_total;     /* audit lines that were dropped */
+    uint64_t tls_refusals_total;   /* failed handshakes, incoming and outgoing */
+    bool is_open_by_none;          /* a key setting lists `none` */
     struct node_admission_class admission[NODE_ADMISSION_CLASSES_MAX];
     bool
         has_invalid_certificates; /* TLS files cannot be reloaded; the last valid ones are in use */

@@ -106,8 +106,14 @@ bool rpc_call_may_be_revoked(const struct rpc_call *call);
 bool rpc_call_is_revoked(const struct rpc_call *call);
 #define RPC_REVOKED_TEXT "the client certificate is revoked"
 
-/* The first expiry among the certificates of node_clients.h, since 1970; 0: there is none. */
-uint64_t rpc_client_certificates_end_s(void);
+/* The first expiry among some certificates, since 1970; 0: there is none. */
+struct rpc_expiry {
+    uint64_t end_s;
+    uint64_t near_end_s; /* among those that are near their end now (node_certificate.h) */
+};
+
+/* Of the certificates of node_clients.h. */
+struct rpc_expiry rpc_client_certificates_expiry(void);
 
 /* Checks the files in the same way, and also fails if peers would refuse the certificate. */
 MUST_USE enum status rpc_check_tls(const struct rpc_tls *tls,
@@ -125,8 +131,7 @@ MUST_USE enum status rpc_probe_certificate(const struct rpc_tls *tls, const char
 
 struct rpc_credentials_status {
     const struct rpc_tls *tls;
-    /* Since 1970: when the first certificate of the chain in use expires, or the last CA. */
-    uint64_t expires_at_s;
+    struct rpc_expiry expiry; /* of the chain in use, and of the CA that expires last */
     uint64_t reloads_total;
     char certificate[RPC_PROBLEM_BYTES_MAX]; /* describes the one in use */
     char problem[RPC_PROBLEM_BYTES_MAX];     /* why the files cannot be reloaded; empty: they can */

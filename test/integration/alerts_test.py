@@ -83,6 +83,40 @@ def different_data_raises_an_alert(story):
 
 
 @test
+def thresholds_follow_lifetimes_and_sizes(story):
+    used, quota = "etcd_mvcc_db_total_size_in_use_in_bytes", "etcd_server_quota_backend_bytes"
+    full = {used: "95x20", quota: "100x20", "phalanx_ready": "1x20"}
+    end, near = (f"phalanx_certificates_{word}_timestamp_seconds" for word in ("end", "near_end"))
+    client_end, client_near = (name.replace("phalanx", "phalanx_client") for name in (end, near))
+    hour, week, month = (f"{hours * 3600}x20" for hours in (1, 7 * 24, 29 * 24))
+    calls, timeouts = (f'phalanx_grpc_server_handled_total,code="{code}"' for code in ("OK", "DEADLINE_EXCEEDED"))
+    for values, *names in (
+            ({**full, "phalanx_store_expendable_bytes": "90x20"},),
+            ({**full, "phalanx_store_expendable_bytes": "10x20"}, "Quota"),
+            ({end: hour, near: "0x20", client_end: week, client_near: "0x20"},),
+            ({end: hour, near: month, client_end: week, client_near: week}, "Certificates", "ClientCertificates"),
+            ({end: hour, near: hour}, "Certificates", "CertificatesEnd"),
+            ({calls: "0+3000000x20", timeouts: "0+300x20"},),
+            ({calls: "0+3000x20", timeouts: "0+300x20"}, "RefusedRequests"),
+            # Nodes before 2.10.
+            (full, "Quota"),
+            ({end: month, client_end: "0x20"},),
+            ({end: hour, client_end: week}, "Certificates", "CertificatesEnd", "ClientCertificates")):
+        expect_alerts(story, [node('job="kv"', {**LEADS, **values})], 'job="kv"', *names)
+
+
+@test
+def a_member_that_keeps_restarting_raises_an_alert(story):
+    flapping, uptime = 'phalanx_member_flapping,member="a"', "phalanx_uptime_seconds"
+    for values, *names in (
+            ({flapping: "0x5 1x9 stale"}, "MemberFlapping"),  # it is down at the last scrape
+            ({flapping: "1x5 0x15"},),
+            ({uptime: "50-2x20"}, "MemberFlapping"),  # a node before 2.10
+            ({uptime: "50-2x6 60+60x13"},)):
+        expect_alerts(story, [node('job="kv"', {**LEADS, **values})], 'job="kv"', *names)
+
+
+@test
 def every_aggregation_and_join_keeps_the_cluster(_story):
     uses = re.findall(r"\b(?:on|sum|min|max|avg|count|group)(?: by)? ?\([^)]*", RULES.read_text())
     expect(uses and all("(job, namespace, cluster" in use for use in uses), uses)

@@ -10,6 +10,7 @@ import time
 import grpc
 from support import expect, keyed, main, test
 from support.background import Background
+from support.backup import Clock
 from support.client import CallFailed, Client, insist
 from support.cluster import STEADY
 from support.issuer import NOW, Issuer
@@ -22,9 +23,9 @@ from support.ways_in import Grpc, Json, tls_context
 OLD_PRINT = "515a6c4f0ebe"
 
 
-def issue(story, name, keys, *flags):
+def issue(story, name, keys, *flags, **environment):
     done = story.cli("cert", name, "-dir", story.directory / f"{name}-{story.random.random()}", "-o", "json", *flags,
-                     PHALANX_CLUSTER_KEY=keys)
+                     PHALANX_CLUSTER_KEY=keys, **environment)
     return [pathlib.Path(json.loads(done.out)[part]) for part in ("ca", "cert", "key")]
 
 
@@ -298,7 +299,9 @@ def a_client_certificate_that_expires_soon_is_named_and_raises_an_alert(story):
     keyed.wait_until_ready(node)
     metric = "phalanx_client_certificates_end_timestamp_seconds"
     expect(ask(story, node, OLD, "put", "k", "v").status == 0 and node.metric(metric) == 0)
-    connection = Json(story, node, tls_context(*issue(story, "shop", OLD, "-ttl", "10d")))
+    clock = Clock(story)
+    clock.shift(-228 * 3600)  # the certificate is nine and a half days old
+    connection = Json(story, node, tls_context(*issue(story, "shop", OLD, "-ttl", "10d", **clock.settings)))
     expect(connection.works())
     connection.close()
     wait_for_doctor(story, node, OLD, "the certificate of a client of node-1 expires in")

@@ -101,8 +101,6 @@ def a_shortened_history_is_only_a_notice(story):
         bulk.call(client, "Put", key=b"key", value=bytes(100_000))
         return client.current_status().compact_revision > 0
     wait_until(overwrite_until_compacted, 60, "an early compaction")
-    revision = bulk.call(client, "Put", key=b"key", value=b"small").header.revision
-    bulk.call(client, "Compact", revision=revision, physical=True)  # ends PhalanxQuota
     wait_until(lambda: (done := printed_check(story, server)).status == 0 and "compacted history early" in done.out,
                60, "that the check passes with a note")
     monitor.wait_until_up()

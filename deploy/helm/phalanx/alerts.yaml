@@ -36,8 +36,11 @@ groups:
         annotations:
           summary: "The cluster has no leader: writes are unavailable."
           description: >-
-            No node has had a leader for 30 s. Action: start or reconnect a quorum of the voters; the dashboard's
-            connection matrix shows which of them are connected.
+            No node has had a leader for 30 s. Action: start or reconnect the other voters; if they have exited, their
+            logs say what to do. If their data is lost, keep them down, and stop the remaining servers (with Helm, set
+            maintenance=true). On the data directory of each, run `phalanx recover DIR -data-dir DIR -backup URL`, which
+            also applies the servers' BACKUP_URL if they have one. See how to start the new cluster
+            (docs/recovery.md#quorum-loss).
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxnoleader
       - alert: PhalanxSealed
         expr: phalanx_backup_sealed == 1
@@ -87,9 +90,9 @@ groups:
         annotations:
           summary: "The data of {{ $labels.instance }} differs from that of a majority of the voters."
           description: >-
-            A member's data differs from that of a majority of the voters. Action: if the member is the leader, first
-            run `phalanx transfer-leader`. Once `phalanx ok-to-stop NAME` succeeds, stop it, and start it once with
-            --rejoin, which sets its data aside and fetches the cluster's. See how to repair different data
+            A member's data differs from that of a majority of the voters. Action: if the member is still the leader,
+            first run `phalanx transfer-leader`. Once `phalanx ok-to-stop NAME` succeeds, stop it, and start it once
+            with --rejoin, which sets its data aside and fetches the cluster's. See how to repair different data
             (docs/recovery.md#members-have-different-data).
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxmemberdiverged
       - alert: PhalanxClusterDiverged
@@ -139,15 +142,33 @@ groups:
             Voters are down, and one more failure loses quorum. Action: restart or replace the unreachable voters now,
             and keep all other members running.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxnofailureleft
+      # Nodes before 2.10 report only when their certificates expire, not whether one is near its end.
       - alert: PhalanxCertificatesEnd
-        expr: phalanx_certificates_end_timestamp_seconds > 0 and (phalanx_certificates_end_timestamp_seconds - time()) / 3600 < 24  # LIMIT_CERTIFICATE_HOURS
+        expr: |
+          (((phalanx_certificates_near_end_timestamp_seconds or phalanx_certificates_end_timestamp_seconds) > 0) - time()) / 3600 < 24  # LIMIT_CERTIFICATE_HOURS
         labels: {severity: critical}
         annotations:
           summary: "A certificate of {{ $labels.instance }} has expired, or expires within a day."
           description: >-
-            The node or CA certificate expires within a day, or has expired; connections then fail. Action: renew the
-            certificate now; no restart is needed.
+            The node or CA certificate is near its end, and expires within a day or has expired; connections then fail.
+            Action: renew the certificate now; no restart is needed.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxcertificatesend
+      # A member that keeps crashing is missing from many scrapes. Nodes before 2.10 report only their uptime.
+      - alert: PhalanxMemberFlapping
+        expr: |
+          max by (job, namespace, cluster, member) (max_over_time(phalanx_member_flapping[2m])) == 1
+          or (resets(phalanx_uptime_seconds[1h]) > 9  # LIMIT_INTERRUPTIONS
+            and last_over_time(phalanx_uptime_seconds[2m]) / 60 < 10  # LIMIT_STEADY_MINUTES
+            unless on(job, namespace, cluster) max_over_time(phalanx_member_flapping[2m]) == 1)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ or $labels.member $labels.instance }} keeps restarting or dropping out."
+          description: >-
+            Within an hour, a member crashed five times, or restarted or dropped out ten times. This ends once it has
+            run and stayed connected for ten minutes. Action: read why it stops, in its log and in that of its
+            supervisor: look for an out-of-memory kill, a failing liveness probe or a stack trace. If its uptime in
+            `phalanx status` is long, check its network and CPU. Keep all other members running.
+          runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxmemberflapping
       - alert: PhalanxOneWay
         expr: phalanx_raft_peer_one_way == 1
         for: 2m
@@ -166,7 +187,8 @@ groups:
           summary: "A voter is unreachable from the leader."
           description: >-
             A voter has been unreachable for five minutes. The column SILENT of `phalanx members` shows which one.
-            Action: start the voter, check its network, or replace it as `phalanx doctor` describes.
+            Action: start it, or check its log and its network. If it is lost for good and the others have a quorum, run
+            `phalanx member remove NAME`, and start a new node with the same settings and an empty data directory.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxvoteraway
       - alert: PhalanxNotReady
         expr: phalanx_ready == 0
@@ -268,14 +290,16 @@ groups:
             look for a busy or failing disk.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxslowdisk
       - alert: PhalanxQuota
-        expr: 100 * etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes >= 80 and on(job, namespace, cluster, instance) phalanx_ready  # LIMIT_QUOTA_PERCENT
+        expr: |
+          100 * (etcd_mvcc_db_total_size_in_use_in_bytes - phalanx_store_expendable_bytes or etcd_mvcc_db_total_size_in_use_in_bytes)
+          / etcd_server_quota_backend_bytes >= 80 and on(job, namespace, cluster, instance) phalanx_ready  # LIMIT_QUOTA_PERCENT
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | printf \"%.0f\" }} % of its storage quota."
           description: >-
-            The state uses 80% of the storage quota, `STATE_MAX_MB`. Action: delete keys and compact, or raise
-            STATE_MAX_MB; `phalanx du` lists the largest.
+            The state uses 80% of the storage quota, `STATE_MAX_MB`. Default history does not count, because it gives
+            way. Action: delete keys and compact, or raise STATE_MAX_MB; `phalanx du` lists the largest.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxquota
       - alert: PhalanxDiskLow
         expr: 100 - 100 * phalanx_disk_free_bytes / phalanx_disk_size_bytes >= 90 and phalanx_disk_free_bytes / 1e9 < 5  # LIMIT_DISK_PERCENT, LIMIT_DISK_FREE_GB
@@ -343,7 +367,8 @@ groups:
           summary: "{{ $labels.instance }} is partitioned from {{ $labels.peer }}, which other nodes can reach."
           description: >-
             Partial partition: two nodes cannot reach each other, but others reach both. Writes continue, but failover
-            may be slower, and one of the two may be unable to lead. Action: check the network between the two nodes.
+            may be slower, and one of the two may be unable to lead. Action: check the network and the firewalls between
+            the two nodes.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxlinkbroken
       - alert: PhalanxSlowCommits
         expr: 1000 * (rate(phalanx_commit_duration_seconds_sum[5m]) / rate(phalanx_commit_duration_seconds_count[5m]) - 2 * phalanx_write_distance_seconds) > 100  # LIMIT_COMMIT_TRIPS, LIMIT_COMMIT_MS
@@ -356,14 +381,17 @@ groups:
             node in `phalanx status -all`.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxslowcommits
       - alert: PhalanxRefusedRequests
-        expr: sum by (job, namespace, cluster, instance) (rate(phalanx_grpc_server_handled_total{code=~"RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED"}[5m])) > 1  # LIMIT_REFUSED_PER_S
+        expr: |
+          sum by (job, namespace, cluster, instance) (rate(phalanx_grpc_server_handled_total{code=~"RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED"}[5m])) > 1  # LIMIT_REFUSED_PER_S
+          > sum by (job, namespace, cluster, instance) (rate(phalanx_grpc_server_handled_total[5m])) / 1000 * 1  # LIMIT_REFUSED_PER_MILLE
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} fails {{ $value | printf \"%.0f\" }} requests per second."
           description: >-
-            More than one request per second fails with RESOURCE_EXHAUSTED or DEADLINE_EXCEEDED. Action: throttle the
-            client that sends most, which the dashboard names, or look for slow writes or a lack of space.
+            More than one request per second, and more than one in a thousand, fails with RESOURCE_EXHAUSTED or
+            DEADLINE_EXCEEDED. Action: throttle the client that sends most, which the dashboard names, or look for slow
+            writes or a lack of space.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxrefusedrequests
       - alert: PhalanxElections
         expr: increase(phalanx_raft_failovers_total[30m]) > 3  # LIMIT_LEADER_CHANGES
@@ -447,21 +475,26 @@ groups:
             skipped step disconnects members.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxkeyrotation
       - alert: PhalanxClientCertificates
-        expr: phalanx_client_certificates_end_timestamp_seconds > 0 and (phalanx_client_certificates_end_timestamp_seconds - time()) / 86400 < 14  # LIMIT_CERTIFICATE_DAYS
+        expr: |
+          (phalanx_client_certificates_near_end_timestamp_seconds
+          or phalanx_client_certificates_end_timestamp_seconds < time() + 14 * 86400) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of a client of {{ $labels.instance }} expires within two weeks."
+          summary: "The certificate of a client of {{ $labels.instance }} expires soon."
           description: >-
-            A client's certificate expires within two weeks. Action: renew the certificate that `phalanx clients` lists
-            first.
+            A client's certificate is near its end, as for PhalanxCertificates. Action: renew that certificate; `phalanx
+            clients` lists each with its expiry. Reconnect the client, if it keeps using the old one.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxclientcertificates
       - alert: PhalanxCertificates
-        expr: phalanx_certificates_end_timestamp_seconds > 0 and (phalanx_certificates_end_timestamp_seconds - time()) / 86400 < 14  # LIMIT_CERTIFICATE_DAYS
+        expr: |
+          (phalanx_certificates_near_end_timestamp_seconds
+          or phalanx_certificates_end_timestamp_seconds < time() + 14 * 86400) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A certificate of {{ $labels.instance }} expires within two weeks."
+          summary: "A certificate of {{ $labels.instance }} expires soon."
           description: >-
-            The node or CA certificate expires within two weeks. Action: renew the certificate; no restart is needed.
+            The node or CA certificate is near its end: in the last tenth of its lifetime, and in its last 30 days.
+            Action: renew the certificate; no restart is needed.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxcertificates
       - alert: PhalanxManySessions
         expr: 100 * phalanx_store_sessions / phalanx_sessions_max > 75  # LIMIT_SESSIONS_PERCENT

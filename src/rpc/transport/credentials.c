@@ -8,6 +8,7 @@
 #include "rpc/transport/tls_clients.h"
 #include "rpc/transport/tls_context.h"
 #include "rpc/transport/tls_etcd.h"
+#include "rpc/transport/tls_expiry.h"
 #include "rpc/transport/tls_failures.h"
 
 #include <grpc/grpc_security_constants.h>
@@ -27,7 +28,7 @@ struct loaded {
     struct rpc__tls_files files;
     SSL_CTX *grpc;
     SSL_CTX *http;
-    uint64_t expires_at_s;
+    struct rpc__lifetimes lifetimes;
     char certificate[RPC__REASON_BYTES_MAX]; /* its description */
 };
 
@@ -150,7 +151,7 @@ static bool make_contexts(const struct rpc_tls *tls, struct loaded *loaded,
     SSL_CTX_set_alpn_select_cb(loaded->grpc, select_h2, NULL);
     SSL_CTX_set_tlsext_servername_callback(loaded->grpc, ignore_server_name);
     SSL_CTX_set_client_hello_cb(loaded->http, observe_hello, (void *)rejection_of(tls));
-    loaded->expires_at_s = rpc__tls_expires_at_s(&loaded->files);
+    loaded->lifetimes = rpc__lifetimes_of(&loaded->files);
     rpc__tls_describe(loaded->files.data[RPC__TLS_CERTIFICATE], loaded->certificate);
     return true;
 }
@@ -263,7 +264,9 @@ enum status rpc_check_tls(const struct rpc_tls *tls,
 void rpc_credentials_read(struct rpc_credentials *c, struct rpc_credentials_status *ret_status) {
     worker_lock(&c->worker);
     ret_status->tls = &c->tls;
-    ret_status->expires_at_s = c->loaded.expires_at_s;
+    ret_status->expiry = (struct rpc_expiry){0};
+    for (size_t i = 0; i < c->loaded.lifetimes.count; i++)
+        rpc__expiry_add(&ret_status->expiry, c->loaded.lifetimes.list[i], clock_unix_ms() / 1000);
     ret_status->reloads_total = atomic_load(&c->generation);
     memcpy(ret_status->certificate, c->loaded.certificate, sizeof c->loaded.certificate);
     memcpy(ret_status->problem, c->problem, sizeof c->problem);

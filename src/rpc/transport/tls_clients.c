@@ -4,6 +4,7 @@
 #include "os/logger.h"
 #include "pki/describe.h"
 #include "rpc/transport/tls_context.h"
+#include "rpc/transport/tls_expiry.h"
 
 #include <openssl/x509v3.h>
 #include <pthread.h>
@@ -92,15 +93,16 @@ void rpc__tls_clients_read(struct node_clients *clients) {
     pthread_mutex_unlock(&lock);
 }
 
-uint64_t rpc_client_certificates_end_s(void) {
-    uint64_t end_s = UINT64_MAX;
+struct rpc_expiry rpc_client_certificates_expiry(void) {
+    struct rpc_expiry expiry = {0};
+    uint64_t now_s = clock_unix_ms() / 1000;
     pthread_mutex_lock(&lock);
     forget_unused();
     for (const struct use *use = uses; use != NULL; use = use->next)
         if (use->shown.certificate.issued_at_ms != NODE_ISSUED_BY_KEY_HOLDER)
-            end_s = least(end_s, use->shown.certificate.expires_at_s);
+            rpc__expiry_add(&expiry, rpc__lifetime_of(&use->shown.certificate), now_s);
     pthread_mutex_unlock(&lock);
-    return end_s != UINT64_MAX ? end_s : 0;
+    return expiry;
 }
 
 /* ---- Connections ----------------------------------------------------------------------------- */

@@ -147,24 +147,6 @@ static const char *use_crl(SSL_CTX *context, struct bytes file) {
                                        : "holds no certificate revocation list in PEM or DER";
 }
 
-static uint64_t expiry_of(const char *pem, bool wants_last) {
-    STACK_OF(X509) *all = rpc__tls_parse_certificates(pem);
-    uint64_t found = UINT64_MAX;
-    for (int i = 0; i < sk_X509_num(all); i++) {
-        uint64_t end = pki_expires_at_s(sk_X509_value(all, i));
-        if (i == 0 || (end > found) == wants_last)
-            found = end;
-    }
-    sk_X509_pop_free(all, X509_free);
-    return found;
-}
-
-uint64_t rpc__tls_expires_at_s(const struct rpc__tls_files *files) {
-    uint64_t own = expiry_of(files->data[RPC__TLS_CERTIFICATE], false);
-    uint64_t ca = expiry_of(files->data[RPC__TLS_CA], true);
-    return own < ca ? own : ca;
-}
-
 /* ---- Who is accepted ----------------------------------------------------------------------- */
 
 const struct rpc_tls *rpc__tls_of(const SSL_CTX *context) {

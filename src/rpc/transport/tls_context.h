@@ -49,7 +49,4 @@ void rpc__tls_check_resumptions(SSL_CTX *context);
 /* Gives one of gRPC's connections the versions and cipher suites of `context`, and all curves. */
 MUST_USE bool rpc__tls_copy_protocol(struct ssl_ctx_st *context, struct ssl_st *ssl);
 
-/* As in rpc_credentials_status. */
-uint64_t rpc__tls_expires_at_s(const struct rpc__tls_files *files);
-
 #endif

@@ -605,12 +605,12 @@ static void blames_the_disk_if_a_snapshot_does_not_fit(void **state) {
 
 static void says_that_a_certificate_expires(void **state) {
     (void)state;
-    uint64_t *end_s = &report.members[0].digest.resources.certificates_end_s;
+    uint64_t *end_s = &report.certificates_near_end_s;
     report.unix_ms = 1000 * DAY_MS;
-    *end_s = (1000 + LIMIT_CERTIFICATE_DAYS) * DAY_MS / 1000;
+    report.members[0].digest.resources.certificates_end_s = 1000 * DAY_MS / 1000 + HOUR;
     pass(1);
     finds_nothing();
-    *end_s -= 1;
+    *end_s = 1014 * DAY_MS / 1000;
     pass(1);
     finds("PhalanxCertificates", "node-0", "a certificate of node-0 expires in 14 days");
     assert_int_equal(found.list[0].severity, NODE_WARNING); /* nothing has failed yet */
