@@ -58,6 +58,27 @@ static const char *hint_of(const struct doctor_member *m) {
     return cli_failure_hint(&m->failure);
 }
 
+static bool is_voter(const struct doctor *d, const struct doctor_member *m) {
+    for (size_t i = 0; i < d->member_count; i++) {
+        const struct node_member *view = view_of(&d->members[i], m);
+        if (view && view->is_voter)
+            return true;
+    }
+    return false;
+}
+
+/* A lost learner is replaced like a voter, but raises no alert. */
+static void advise_on_absence(const struct doctor *d, const struct doctor_member *m,
+                              struct doctor_problem *p) {
+    doctor_advise(p, "PhalanxVoterAway");
+    doctor_fill_in(p, "member remove NAME", "member remove", bytes_of_text(m->name));
+    if (has_problem(d, "quorum", NULL))
+        failure_print(&p->action, "start it, or check its log and its network. Keep its data "
+                                  "directory: without a quorum, no member can be replaced");
+    if (!is_voter(d, m))
+        p->alert = NULL;
+}
+
 static void check_response(struct doctor *d, const struct doctor_member *m) {
     bool is_heard = is_running(d, m);
     bool is_refused = !doctor_is_silent(m);
@@ -73,15 +94,8 @@ static void check_response(struct doctor *d, const struct doctor_member *m) {
         failure_print(&p->action,
                       "other members are still connected to it: check its ADVERTISE_ADDR, or "
                       "give -addr an address of it that works from this machine");
-    else if (*m->name && has_problem(d, "quorum", NULL))
-        failure_print(&p->action, "start it, or check its log and its network. Keep its data "
-                                  "directory: without a quorum, no member can be replaced");
     else if (*m->name)
-        failure_print(&p->action,
-                      "start it, or check its log and its network. If it is lost for good, run "
-                      "`phalanx member remove %s`, and start a new node with the same settings and "
-                      "an empty data directory",
-                      m->name);
+        advise_on_absence(d, m, p);
     else if (cli_host_is_local(m->address))
         failure_print(&p->action, "read `journalctl -u phalanx`. If " CLI_HOST_SETTINGS
                                   " has changed since the start, run `systemctl restart phalanx`");
@@ -110,10 +124,9 @@ static void check_link(struct doctor *d, const struct doctor_member *a,
     struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "partition", a->name);
     failure_print(&p->text, "%s and %s both run, but are not connected%s%s", a->name, b->name,
                   *reason ? ": " : "", reason);
-    failure_print(&p->action, "check the network and the firewalls between them%s",
-                  strstr(reason, "TLS") || strstr(reason, "certificate") || strstr(reason, "_KEY")
-                      ? ", and their certificates and keys"
-                      : "");
+    doctor_advise(p, "PhalanxLinkBroken");
+    if (strstr(reason, "TLS") || strstr(reason, "certificate") || strstr(reason, "_KEY"))
+        failure_print(&p->action, "%s, and their certificates and keys", p->action.text);
 }
 
 static void check_bbr(struct doctor *d, const struct doctor_member *m) {
@@ -136,6 +149,19 @@ static bool has_quorum(const struct doctor_member *m) {
            m->report->voters_in_reach >= m->report->quorum;
 }
 
+/* The command names the backup, because a survivor may lag far behind it. The placeholder stays if
+ * no member's settings are known. */
+static void advise_on_lost_quorum(const struct doctor *d, struct doctor_problem *p) {
+    struct bytes url = {0};
+    for (size_t i = 0; i < d->member_count && url.len == 0; i++) {
+        const struct bytes setting = doctor_setting(&d->members[i], "BACKUP_URL=");
+        url = setting.data ? setting : url;
+    }
+    doctor_advise(p, "PhalanxNoLeader");
+    if (url.data)
+        doctor_fill_in(p, " -backup URL", url.len > 0 ? " -backup" : "", url);
+}
+
 /* Reports a lost quorum from the view of the member with the most connections. */
 static void check_quorum(struct doctor *d) {
     const struct doctor_member *best = NULL;
@@ -155,13 +181,12 @@ static void check_quorum(struct doctor *d) {
                   " voters are connected, and %" PRIu32 " are needed",
                   is_lost ? "quorum" : "leader", best->report->voters_in_reach,
                   best->status.voter_count, best->report->quorum);
-    failure_print(&p->action, "%s",
-                  is_lost ? "start or reconnect the other voters; if they have exited, their logs "
-                            "say what to do. "
-                            "If their data is lost, stop the "
-                            "remaining servers (with Helm, set maintenance=true), and run `phalanx "
-                            "recover DIR -data-dir DIR` on the data directory of each"
-                          : "wait for the election. If it does not end, check the timeouts");
+    if (is_lost) {
+        advise_on_lost_quorum(d, p);
+        return;
+    }
+    p->alert = "PhalanxNoLeader";
+    failure_print(&p->action, "wait for the election. If it does not end, check the timeouts");
 }
 
 /* Only an alarm that a client has raised must be disarmed. A member also reports NOSPACE while its
@@ -188,6 +213,7 @@ static void check_state(struct doctor *d, const struct doctor_member *m) {
     if (!health_is(&health, verdict) && !is_explained) {
         struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "waiting", m->name);
         failure_print(&p->text, "%s is not ready: %s", m->name, health.reasons[verdict].text);
+        p->alert = "PhalanxNotReady";
         failure_print(&p->action, "%s",
                       *s->peer_problem ? s->peer_problem
                                        : "check its connections, its timeouts and its log");
@@ -226,6 +252,7 @@ static void check_alerts(struct doctor *d, const struct node_findings *findings)
         if (is_known(d, f))
             continue;
         struct doctor_problem *p = doctor_add(d, severity_of(d, f), f->name, f->about);
+        p->alert = f->name;
         failure_print(&p->text, "%s", f->text);
         failure_print(&p->action, "%s", findings_advice(f));
     }

@@ -27,7 +27,7 @@ static const struct {
      "members with different timeouts lose the leader, and start needless elections"},
     {" HISTORY_MINUTES HISTORY_REVISIONS LEARNERS_MAX AUTOPILOT_JOIN AUTOPILOT_REPLACE "
      "AUTOPILOT_DEAD_S LEADER_MOVE_S BACKUP_URL BACKUP_RETENTION BACKUP_VERIFY_EVERY "
-     "BACKUP_RESTORE BACKUP_S3_SSE BACKUP_S3_KMS_KEY_ID MONITOR_INTERVAL_S ",
+     "BACKUP_RESTORE BACKUP_S3_SSE BACKUP_S3_KMS_KEY_ID MONITOR_INTERVAL_S MONITOR_IGNORE ",
      "otherwise the cluster behaves differently after a failover"},
     {" STATE_MAX_MB TXN_OPS_MAX REQUEST_BYTES_MAX AUTH_TOKEN_S TLS_CLIENT_AUTH TLS_CLIENT_HOSTS "
      "TLS_MIN_VERSION PEER_TLS_AUTH PEER_TLS_CNS PEER_TLS_HOSTS ",
@@ -41,6 +41,7 @@ struct comparison {
     const char *subject; /* precedes a value in the text */
     const char *setting; /* may be NULL */
     enum doctor_severity severity;
+    const char *alert; /* whose advice is the action; NULL: `action` is */
     const char *action;
     struct bytes values[DOCTOR_MEMBERS_MAX]; /* one per member; NULL data means unknown */
 };
@@ -85,7 +86,10 @@ static void compare(struct doctor *d, const struct comparison *c) {
         print_holders(d, &alone, i, &p->text);
         failure_print(&p->text, "%s, but ", p->text.text);
         print_holders(d, c, usual, &p->text);
-        failure_print(&p->action, "%s", c->action);
+        if (c->alert)
+            doctor_advise(p, c->alert);
+        else
+            failure_print(&p->action, "%s", c->action);
         (void)snprintf(p->setting, sizeof p->setting, "%s", c->setting ? c->setting : "");
     }
 }
@@ -115,7 +119,7 @@ static void compare_setting(struct doctor *d, const char *name) {
             return;
     if (strstr(local_settings, word))
         return;
-    struct comparison c = {"setting", prefix, name, DOCTOR_NOTE, action.text, {{0}}};
+    struct comparison c = {"setting", prefix, name, DOCTOR_NOTE, .action = action.text};
     failure_print(&action, "unless this is intended, set the same %s on every member", name);
     for (size_t i = 0; i < sizeof shared_settings / sizeof *shared_settings; i++)
         if (strstr(shared_settings[i].names, word)) {
@@ -166,7 +170,7 @@ static void compare_members(struct doctor *d) {
     struct comparison versions = {.check = "version",
                                   .subject = "version ",
                                   .severity = DOCTOR_WARNING,
-                                  .action = "finish the upgrade. " FINDINGS_ROLLING_RESTART};
+                                  .alert = "PhalanxVersions"};
     struct comparison keys = {.check = "keys",
                               .subject = "the cluster key ",
                               .severity = DOCTOR_WARNING,
@@ -222,8 +226,7 @@ static void compare_clocks(struct doctor *d) {
         failure_print(&p->text, "the clock of %s is %s %s that of %s", m->name,
                       text_print_duration(span, skew_ms),
                       m->clock_ahead_ms > 0 ? "ahead of" : "behind", median->name);
-        failure_print(&p->action, "%s",
-                      findings_advice(&(struct node_finding){.name = "PhalanxClocks"}));
+        doctor_advise(p, "PhalanxClocks");
     }
 }
 

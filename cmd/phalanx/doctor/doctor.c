@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static const char *const severities[] = {"critical", "warning", "note"};
 
@@ -56,6 +57,8 @@ static void print_json(const struct doctor *d, FILE *out) {
         json_open(&json, NULL, '{');
         json_text(&json, "severity", severities[p->severity]);
         json_text(&json, "check", p->check);
+        if (p->alert)
+            json_text(&json, "alert", p->alert);
         json_text(&json, "member", p->member);
         if (*p->setting)
             json_text(&json, "setting", p->setting);
@@ -105,6 +108,29 @@ static void print_member(const struct doctor_member *m, int width) {
     putchar('\n');
 }
 
+/* See no-color.org. */
+static bool uses_color(void) {
+    const char *refusal = getenv("NO_COLOR");
+    const char *terminal = getenv("TERM");
+    return isatty(STDOUT_FILENO) && !(refusal && *refusal) &&
+           !(terminal && strcmp(terminal, "dumb") == 0);
+}
+
+static void print_problem(const struct doctor_problem *p) {
+    static const char *const colors[] = {
+        [DOCTOR_CRITICAL] = "\033[1;31m", /* bold red */
+        [DOCTOR_WARNING] = "\033[33m",    /* yellow */
+        [DOCTOR_NOTE] = "\033[36m",       /* cyan */
+    };
+    if (uses_color())
+        printf("\n%s%s\033[0m", colors[p->severity], severities[p->severity]);
+    else
+        printf("\n%s", severities[p->severity]);
+    printf(": %s\n  action: %s\n", p->text.text, p->action.text);
+    if (p->alert)
+        printf("  alert: %s\n", p->alert);
+}
+
 static void print_text(const struct doctor *d) {
     size_t width = 0;
     for (size_t i = 0; i < d->member_count; i++)
@@ -113,7 +139,7 @@ static void print_text(const struct doctor *d) {
     for (size_t i = 0; i < d->member_count; i++)
         print_member(&d->members[i], (int)width);
     for (const struct doctor_problem *p = d->problems; p < d->problems + d->problem_count; p++)
-        printf("\n%s: %s\n  action: %s\n", severities[p->severity], p->text.text, p->action.text);
+        print_problem(p);
     size_t count = count_faults(d);
     if (count == 0)
         puts("\nno problems found");

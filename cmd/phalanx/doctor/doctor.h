@@ -43,6 +43,7 @@ enum doctor_severity { DOCTOR_CRITICAL, DOCTOR_WARNING, DOCTOR_NOTE };
 struct doctor_problem {
     enum doctor_severity severity;
     char check[32];              /* name of the check or alert */
+    const char *alert;           /* its section in the runbook, borrowed; NULL: it has none */
     char member[NAME_BYTES_MAX]; /* empty: the cluster */
     char setting[64];            /* may be empty */
     struct failure text;
@@ -77,6 +78,14 @@ struct bytes doctor_setting(const struct doctor_member *m, const char *prefix);
 /* Add a problem, for the caller to describe. The pointer is valid until the next call. */
 struct doctor_problem *doctor_add(struct doctor *d, enum doctor_severity severity,
                                   const char *check, const char *member);
+
+/* Names the problem's alert, and takes the runbook's advice for it as the action. Borrows `alert`. */
+void doctor_advise(struct doctor_problem *p, const char *alert);
+
+/* Replaces `placeholder` in the action by `text`, and then by `word` as a shell needs it, unless
+ * that is empty. */
+void doctor_fill_in(struct doctor_problem *p, const char *placeholder, const char *text,
+                    struct bytes word);
 
 /* Write the pages and `result` to the file of -bundle. False: errno says why not. */
 MUST_USE bool doctor_write_bundle(const struct doctor *d, const char *result);

@@ -54,6 +54,17 @@ static void check_requests(struct doctor *d, const struct doctor_member *leader)
                               "and CA bundle (SSL_CERT_FILE)");
 }
 
+static void note_ignored(struct doctor *d, const struct doctor_member *m) {
+    const struct bytes names = doctor_setting(m, "MONITOR_IGNORE=");
+    if (names.len == 0)
+        return;
+    struct doctor_problem *p = doctor_add(d, DOCTOR_NOTE, CHECK_NAME, m->name);
+    (void)snprintf(p->setting, sizeof p->setting, "MONITOR_IGNORE");
+    failure_print(&p->text, "the heartbeat monitor does not alert you of %.*s", (int)names.len,
+                  (const char *)names.data);
+    failure_print(&p->action, "remove an alert from MONITOR_IGNORE once its cause is gone");
+}
+
 void doctor_check_monitor(struct doctor *d) {
     const struct doctor_member *reference = find_reference(d);
     bool has_leader = false;
@@ -67,4 +78,5 @@ void doctor_check_monitor(struct doctor *d) {
     }
     if (!has_leader)
         note_stop(d, "", "the cluster has no leader");
+    note_ignored(d, reference);
 }

@@ -98,6 +98,7 @@ void doctor_check_rotation(struct doctor *d) {
         return;
     int step = find_step(d, &r);
     struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "rotation", "");
+    p->alert = "PhalanxKeyRotation";
     failure_print(&p->text,
                   "the cluster key is being rotated from %s to %s: all members have finished step "
                   "%d of 3%s",

@@ -7,7 +7,7 @@
 void cli_finding_print(const struct node_finding *finding) {
     char duration[TEXT_DURATION_BYTES];
     printf("%s: %s", finding->severity == NODE_CRITICAL ? "CRITICAL" : "warning", finding->text);
-    printf(" (for %s)\n", text_print_duration(duration, finding->for_ms));
+    printf(" (for %s) [%s]\n", text_print_duration(duration, finding->for_ms), finding->name);
 }
 
 void cli_findings_put(struct json *json, const struct node_findings *findings) {
