@@ -159,7 +159,8 @@ replacements() {
 
 # Fly.io never shows a secret again, so the file has all that clients and a restore need.
 saved_names="PHALANX_CLUSTER_KEY CLUSTER BACKUP_URL BACKUP_KEY BACKUP_S3_SSE BACKUP_S3_KMS_KEY_ID AWS_REGION
-    AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_S3_FORCE_PATH_STYLE MONITOR_URL"
+    AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_S3_FORCE_PATH_STYLE MONITOR_URL
+    MONITOR_IGNORE"
 
 # Matches the start of a line that sets this name, also after a byte order mark.
 assignment() { # name
@@ -182,7 +183,7 @@ save() { # name value
     [ "$old" != "$value" ] || return 0
     [[ $value != *[!A-Za-z0-9+/=,.:_-]* ]] || value="'$value'"
     # A server that is started in a shell with this file must not pass for the cluster.
-    ! has "$1" "CLUSTER MONITOR_URL REGIONS VOLUME_GB VM_SIZE VM_MEMORY_MB" || prefix=''
+    ! has "$1" "CLUSTER MONITOR_URL MONITOR_IGNORE REGIONS VOLUME_GB VM_SIZE VM_MEMORY_MB" || prefix=''
     (
         umask 077 && mkdir -p "${key_file%/*}" && touch "$key_file" &&
             LC_ALL=C awk -v old="$(assignment "$1")" '{ print ($0 ~ old ? "# " : "") $0 }' "$key_file" >"$key_file.new" &&

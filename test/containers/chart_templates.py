@@ -149,6 +149,8 @@ def takes_the_monitors_url_from_a_secret():
     expect(sources() == [])
     expect(sources("monitorUrl.existingSecret=check", "extraEnv[0].name=MONITOR_INTERVAL_S,extraEnv[0].value=x") ==
            [{"secretKeyRef": {"name": "check", "key": "MONITOR_URL"}}])
+    variables = pod_of(render("monitorUrl.ignore={PhalanxSlowDisk,PhalanxQuota}"))["containers"][0]["env"]
+    expect({"name": "MONITOR_IGNORE", "value": "PhalanxSlowDisk,PhalanxQuota"} in variables, variables)
 
 
 def certifies_every_name_of_a_member():

@@ -69,6 +69,7 @@ monitorUrl:
   # A Secret with the entry MONITOR_URL: the URL of a heartbeat monitor, such as Healthchecks. The
   # monitor alerts you when the cluster's requests stop. This needs no Prometheus.
   existingSecret: ""
+  ignore: []  # MONITOR_IGNORE: alerts that do not stop the requests, such as PhalanxSlowDisk
 
 # These need the Prometheus Operator.
 monitoring:

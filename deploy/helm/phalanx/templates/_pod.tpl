@@ -144,6 +144,9 @@ TLS_NAME: {{ quote $name }}
 {{- if .Values.rootPassword.existingSecret }}
 INITIAL_ROOT_PASSWORD: $(ROOT_PASSWORD)
 {{- end }}
+{{- with (.Values.monitorUrl).ignore }}
+MONITOR_IGNORE: {{ join "," . | quote }}
+{{- end }}
 {{- if include "phalanx.acceptsPasswordAlone" . }}
 TLS_CLIENT_AUTH: "off"
 {{- end }}
