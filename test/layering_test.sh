@@ -80,7 +80,7 @@ own    | src/health/**        | src/base/*.h src/node/*.h src/raft/raft.h src/ra
 own    | src/findings/**      | $common src/health/health.h src/findings/** | findings are judged by the node's report
 own    | src/monitor/**       | $common src/health/health.h src/findings/findings.h src/monitor/** | the monitor has no rules of its own
 own    | src/series/**        | $common src/series/**                 | time series know the ground floor and themselves
-own    | src/debug/**         | $common src/health/health.h src/series/series.h src/debug/** | debug knows what it shows
+own    | src/debug/**         | $common src/findings/findings.h src/health/health.h src/series/series.h src/debug/** | debug knows what it shows
 own    | src/etcd_data/bolt/**          | $common src/etcd_data/bolt/**                   | who reads and writes etcd's files knows the ground floor
 own    | src/etcd_data/**     | $common src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/auth.h src/kv/lease.h src/kv/version.h src/etcd_data/** | etcd's records map to those of the data model
 own    | src/recovery/**      | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/store/owner.h src/store/restore.h src/store/survivor.h src/etcd_data/*.h src/backup/archive.h src/recovery/** | recovery feeds the offline builder

@@ -1,6 +1,7 @@
 /* What /debug/status says of the others: what is wrong, the cluster, the peers, the mesh, gossip.
  * */
 #include "debug/pages.h"
+#include "findings/findings.h"
 
 const char *debug__role_name(enum node_role role) {
     switch (role) {
@@ -50,6 +51,7 @@ static void put_judgement(struct json *j, const struct node_finding *finding, co
 static void put_finding(struct json *j, const struct node_finding *finding) {
     json_open(j, NULL, '{');
     put_judgement(j, finding, finding->text);
+    json_text(j, "advice", findings_advice(finding));
     json_u64(j, "for_ms", finding->for_ms);
     json_u64(j, "over_ms", finding->over_ms);
     json_close(j, '}');

@@ -639,6 +639,34 @@ def it_says_what_was_wrong_before_and_leads_there(story):
 
 
 @test
+def an_incident_leads_with_its_outage_and_its_times(story):
+    browser = look_at(story, story.cluster(1).start()["a"])
+    edge = was("PhalanxNoFailureLeft", (10, 12), "one more failure", effect=True, severity="critical")
+    outage = was("PhalanxNoLeader", (12, 13), "no quorum", effect=True, severity="critical")
+    away = was("PhalanxVoterAway", (10, 14), "b was unreachable", effect=True)
+    full = was("PhalanxDiskFull", (30, 34), "the disk was full", severity="critical")
+    for others, note in (([edge, away], "one more failure; b was unreachable"),
+                         ([away, edge], "b was unreachable; one more failure"),
+                         ([was("PhalanxSlowDisk", (11, 15), "a slow disk")], "a slow disk")):
+        script = SHOW_INCIDENTS.replace("PAST", json.dumps([*others, outage, full]))
+        said, ways, row = browser.evaluate(script.replace("location.hash", "items[0].innerText"))
+        expect(said == [["no quorum", f"at the same time: {note}"], ["the disk was full", ""]], said)
+        expect("00:12:00 to 00:13:00" in row and "PhalanxNoLeader" in row and ways[0] == 12.5 * 60000, row, ways)
+    expect_quiet(browser)
+
+
+@test
+def it_names_each_alert_with_its_advice(story):
+    browser = look_at(story, story.cluster(1).start()["a"])
+    status = judged({**finding("PhalanxDamage", "critical"), "advice": "run `phalanx <b>` now"},
+                    *({**finding("PhalanxSlowDisk", about=name), "advice": "look"} for name in ("node-1", "node-2")))
+    rows = show_all(browser, status, ENTRY, """() => [...document.querySelectorAll('#advice li')].map(
+        (row) => [...row.children].map((part) => part.innerText))""")
+    expect(rows == [["PhalanxDamage", "run phalanx <b> now"], ["PhalanxSlowDisk", "look"]], rows)
+    expect_quiet(browser)
+
+
+@test
 def one_key_rotation_is_one_past_incident(story):
     find_browser()
     file = story.directory / "gossip.key"

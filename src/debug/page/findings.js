@@ -22,6 +22,8 @@ export function findingsOf(model) {
 // ---- The past
 
 const isCritical = ({ severity }) => severity === 'critical';
+const isOutage = ({ name }) => name === 'PhalanxNoLeader';
+const gravityOf = (finding) => isOutage(finding) + isCritical(finding);
 const lengthOf = ({ from_ms: fromMs, until_ms: untilMs }) => untilMs - fromMs;
 
 // Causes first.
@@ -42,15 +44,15 @@ export function findingsAt(past, atMs) {
     .map((finding) => ({ ...finding, for_ms: lengthOf(finding), over_ms: 0 }));
 }
 
-// What came back so soon was not over.
-const PAUSE_MS = 120000;
+// What came back so soon was not over. An outage keeps its own times, because writes succeeded in the pause.
+const pauseMsOf = (finding) => (isOutage(finding) ? 2000 : 120000);
 
 export const isSame = (a, b) => a.name === b.name && a.about === b.about;
 
 function joined(past) {
   const whole = [];
   past.toSorted((a, b) => a.from_ms - b.from_ms).forEach((finding) => {
-    const i = whole.findLastIndex((other) => isSame(other, finding) && finding.from_ms - other.until_ms < PAUSE_MS);
+    const i = whole.findLastIndex((other) => isSame(other, finding) && finding.from_ms - other.until_ms < pauseMsOf(finding));
     if (i < 0) whole.push(finding);
     else whole[i] = { ...finding, from_ms: whole[i].from_ms, until_ms: Math.max(whole[i].until_ms, finding.until_ms) };
   });
@@ -75,18 +77,25 @@ function merged(incidents) {
 }
 
 // One cause on several members at about the same time, such as a key rotation, is one incident.
+// Two outages stay apart.
 function folded(incidents) {
   const groups = [];
   incidents.toSorted((a, b) => a.cause.from_ms - b.cause.from_ms).forEach((incident) => {
     const group = groups.findLast(([first]) => first.cause.name === incident.cause.name);
-    if (group && incident.cause.from_ms < endOf(group) + SLACK_MS) group.push(incident);
+    if (group && !isOutage(incident.cause) && incident.cause.from_ms < endOf(group) + SLACK_MS) group.push(incident);
     else groups.push([incident]);
   });
   return groups.map(merged);
 }
 
-// Each cause that ended before `beforeMs`, with its members and what followed from it; the worst and
-// then the newest first.
+// The worst fact of an incident: its cause, unless an effect was graver.
+function worstOf({ cause, effects }) {
+  const graver = effects.filter((effect) => gravityOf(effect) > gravityOf(cause));
+  return graver.sort((a, b) => gravityOf(b) - gravityOf(a) || lengthOf(b) - lengthOf(a))[0] ?? cause;
+}
+
+// Each cause that ended before `beforeMs`, with its members, what followed from it, and the worst of
+// these facts; the worst incident and then the newest first.
 export function incidentsOf(past, beforeMs = Infinity) {
   const incidents = [];
   joined(past).sort((a, b) => a.effect - b.effect || a.from_ms - b.from_ms).forEach((finding) => {
@@ -94,9 +103,10 @@ export function incidentsOf(past, beforeMs = Infinity) {
     if (cause) cause.effects.push(finding);
     else incidents.push({ cause: finding, effects: [] });
   });
-  const isBad = ({ cause, effects }) => [cause, ...effects].some(isCritical);
-  return folded(incidents.filter(({ cause }) => cause.until_ms < beforeMs))
-    .sort((a, b) => isBad(b) - isBad(a) || b.cause.until_ms - a.cause.until_ms);
+  const isOver = (incident) => Math.max(incident.cause.until_ms, worstOf(incident).until_ms) < beforeMs;
+  return folded(incidents.filter(isOver))
+    .map((incident) => ({ ...incident, worst: worstOf(incident) }))
+    .sort((a, b) => gravityOf(b.worst) - gravityOf(a.worst) || b.worst.until_ms - a.worst.until_ms);
 }
 
 // ---- Tables

@@ -37,6 +37,24 @@ function showFindings({ findings, health }) {
   keep(byId('findings'), others, ({ text }) => text, createFinding, updateFinding);
 }
 
+const createAdvice = () => element('li', {}, element('b'), element('span'));
+
+// The runbook marks commands with backquotes.
+function updateAdvice(item, { name, advice = '' }) {
+  const [title, action] = item.children;
+  setText(title, name);
+  if (action.dataset.advice === advice) return;
+  action.dataset.advice = advice;
+  action.replaceChildren(...advice.split('`').map((part, i) => (i % 2 ? element('code', {}, part) : part)));
+}
+
+// Each alert once, with the runbook's advice. A past moment has only the names.
+function showAdvice({ findings }) {
+  const alerts = findings.filter(({ name }, i) => name && findings.findIndex((other) => other.name === name) === i);
+  byId('advice').hidden = alerts.length === 0;
+  keep(byId('advice'), alerts, ({ name }) => name, createAdvice, updateAdvice);
+}
+
 function showLeader({ status, leader }) {
   setText(byId('leader'), status.leader_id || 'none');
   setAttributes(byId('leader'), { class: status.leader_id ? 'accent' : null, href: leader ? pageOf(leader) : null });
@@ -127,6 +145,7 @@ export function showGlance(model) {
   showWhere(model);
   showHealth(model);
   showFindings(model);
+  showAdvice(model);
   showLeader(model);
   showFailures(model);
   showFigures(model);

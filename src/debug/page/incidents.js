@@ -1,5 +1,5 @@
-// What was wrong before the moment that is shown: each cause once, with what followed from it, and
-// the way to that time.
+// What was wrong before the moment that is shown: each incident once, led by its worst fact, and the
+// way to that time.
 
 import { byId, element, keep, setAttributes, setText } from './dom.js';
 import { incidentsOf } from './findings.js';
@@ -20,22 +20,24 @@ function createIncident() {
     element('span', { class: 'dim' }), element('p', { class: 'note' }));
 }
 
-function incidentNote({ cause, effects, members }) {
+function incidentNote({ cause, effects, members, worst }) {
   const others = [...members].filter((name) => name && name !== cause.about);
-  const notes = [];
-  if (others.length > 0) notes.push(`also on ${others.join(', ')}`);
-  if (effects.length > 0) notes.push(`at the same time: ${effects.map(({ text }) => text).join('; ')}`);
-  return notes.join('; ');
+  const alsoOn = others.length > 0 ? [`also on ${others.join(', ')}`] : [];
+  const ledByCause = worst === cause;
+  const texts = effects.filter((effect) => effect !== worst).map(({ text }) => text);
+  if (!ledByCause) texts.unshift([cause.text, ...alsoOn].join(', '));
+  const concurrent = texts.length > 0 ? [`at the same time: ${texts.join('; ')}`] : [];
+  return [...(ledByCause ? alsoOn : []), ...concurrent].join('; ');
 }
 
 function updateIncident(item, incident, { nowMs, range }) {
-  const { cause } = incident;
+  const { worst } = incident;
   const [mark, link, time, then] = item.children;
-  const atMs = (cause.from_ms + cause.until_ms) / 2;
-  setText(mark, cause.severity === 'critical' ? '\u2715' : '!');
-  setText(link, cause.text);
-  setAttributes(link, { href: `${searchOf({ atMs, range })}#${cause.section}`, 'data-at-ms': Math.round(atMs) });
-  setText(time, timeOf(cause, nowMs));
+  const atMs = (worst.from_ms + worst.until_ms) / 2;
+  setText(mark, worst.severity === 'critical' ? '\u2715' : '!');
+  setText(link, worst.text);
+  setAttributes(link, { href: `${searchOf({ atMs, range })}#${worst.section}`, 'data-at-ms': Math.round(atMs) });
+  setText(time, `${timeOf(worst, nowMs)} [${worst.name}]`);
   setText(then, incidentNote(incident));
 }
 
