@@ -58,11 +58,11 @@ def keep_the_keys_from_others(host):
 
 
 def recover_without_the_bucket(host, bucket):
-    """The settings file supplies the credentials, but only the operator decides to read the backup."""
+    """The settings file supplies the URL and the credentials, and only the operator decides to do without the backup."""
     bucket.refusal = lambda _: (403, "AccessDenied")
     recipe = printed("Quorum loss")
     expect("AccessDenied" in host.run(f"! ({recipe}) 2>&1"))
-    expect("set BACKUP_URL" in host.run(recipe.replace(f"BACKUP_URL={BUCKET_URL} ", "")))
+    host.run(recipe.replace("phalanx recover", "phalanx recover -backup none"))
 
 
 @test
