@@ -7,7 +7,7 @@ import subprocess
 
 import grpc
 from bulk_work import put_all
-from large_stores import Launcher, device_bytes_written
+from large_stores import Launcher, disk_written_bytes
 from rivals import TIMINGS, leader_of, makers
 from table import Table, amount
 
@@ -45,9 +45,9 @@ def kb_per_put(programs, make, rate):
             with grpc.insecure_channel(leader.address) as channel:
                 put_all(channel, range(KEYS), value=os.urandom(VALUE_BYTES))
             load(WARMUP_SECONDS)
-            before = device_bytes_written(folder)
+            before = disk_written_bytes(folder)
             puts = load(SECONDS)["calls"]
-            return (device_bytes_written(folder) - before) / puts / 1000
+            return (disk_written_bytes(folder) - before) / puts / 1000
 
 
 def measure(programs, results, rates):
