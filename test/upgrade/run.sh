@@ -45,6 +45,7 @@ if [ "${1:-}" != --older ]; then
     [ "${1:-}" != -- ] || exec "${@:2}"
     /usr/bin/python3 test/upgrade/upgrade_test.py "$@"
     [ $# -eq 0 ] || exit 0
+    /usr/bin/python3 test/upgrade/dashboard_test.py
     /usr/bin/python3 test/upgrade/members_test.py
     exec /usr/bin/python3 test/upgrade/rollback_test.py
 fi
