@@ -78,15 +78,30 @@ static void print_escape(FILE *out, uint8_t c) {
     }
 }
 
+size_t cli_printable_length(struct bytes bytes) {
+    uint8_t c = bytes.data[0];
+    size_t len = text_utf8_length(bytes);
+    /* C1 controls (U+0080 to U+009F) move cursors as well as the old ones do. */
+    bool is_control = c < 0x20 || c == 0x7f || (c == 0xc2 && len == 2 && bytes.data[1] < 0xa0);
+    /* `import` drops a byte order mark at the start of a file. */
+    bool is_mark = bytes_equal(bytes_of(bytes.data, len), bytes_of_text("\xef\xbb\xbf"));
+    return is_control || is_mark ? 0 : len;
+}
+
+bool cli_is_printable(struct bytes bytes) {
+    for (size_t at = 0, len = 0; at < bytes.len; at += len) {
+        len = cli_printable_length(bytes_of(bytes.data + at, bytes.len - at));
+        if (len == 0)
+            return false;
+    }
+    return true;
+}
+
 void cli_print_escaped(FILE *out, struct bytes bytes) {
     while (bytes.len > 0) {
         uint8_t c = bytes.data[0];
-        size_t len = text_utf8_length(bytes);
-        /* C1 controls (U+0080 to U+009F) move cursors as well as the old ones do. */
-        bool is_control = c < 0x20 || c == 0x7f || (c == 0xc2 && len == 2 && bytes.data[1] < 0xa0);
-        /* `import` drops a byte order mark at the start of a file. */
-        bool is_mark = bytes_equal(bytes_of(bytes.data, len), bytes_of_text("\xef\xbb\xbf"));
-        if (len == 0 || is_control || is_mark || c == '\\') {
+        size_t len = cli_printable_length(bytes);
+        if (len == 0 || c == '\\') {
             print_escape(out, c);
             len = 1;
         } else {

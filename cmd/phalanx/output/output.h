@@ -35,6 +35,12 @@ void cli_json_item(struct json *json, const struct kv_item *item, enum cli_encod
 /* In the encoding; raw bytes go out as they are. */
 void cli_print_bytes(FILE *out, struct bytes bytes, enum cli_encoding encoding);
 
+/* The length of the first character of `bytes`, which is not empty. 0: it is invalid UTF-8, or a
+ * terminal would not show it. */
+size_t cli_printable_length(struct bytes bytes);
+/* Whether a terminal shows all of its characters. */
+bool cli_is_printable(struct bytes bytes);
+
 /* Raw bytes on one line: what is not printable, and the backslash, as \n, \t, \\ or \xHH. */
 void cli_print_escaped(FILE *out, struct bytes bytes);
 /* Prints a space and a word, quoted for a shell if needed. */

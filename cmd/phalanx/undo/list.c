@@ -2,10 +2,10 @@
 #include "backup/times.h"
 #include "base/container.h"
 #include "phalanx/argument.h"
+#include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
 #include "phalanx/undo/past.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -122,37 +122,22 @@ static void restart(struct cli_past *past) {
 /* The command that undoes a group, with the same cluster, backup and user. The caller frees it. */
 static char *command_of(const struct cli_past *d, const struct group *group) {
     const struct cli_flags *f = d->flags;
-    const struct {
-        enum cli_flag flag;
-        const char *text;
-    } kept[] = {{CLI_FLAG_ADDR, f->addresses},    {CLI_FLAG_CONTEXT, f->context},
-                {CLI_FLAG_TLS_CERT, f->tls_cert}, {CLI_FLAG_TLS_KEY, f->tls_key},
-                {CLI_FLAG_TLS_CA, f->tls_ca},     {CLI_FLAG_TLS_NAME, f->tls_name},
-                {CLI_FLAG_USER, f->user},         {CLI_FLAG_BACKUP, f->backup_url},
-                {CLI_FLAG_BY, group->client}};
-    cli_flag_set given = f->given | (group->is_interleaved ? CLI_FLAG_BIT(CLI_FLAG_BY) : 0);
-    bool is_text = text_is_utf8(d->prefix) && (d->prefix.len == 0 || d->prefix.data[0] != '-');
-    for (size_t i = 0; i < d->prefix.len; i++)
-        is_text &= !iscntrl(d->prefix.data[i]);
     char *text = NULL;
     size_t len = 0;
     FILE *out = open_memstream(&text, &len);
     CHECK(out != NULL);
-    (void)fputs(is_text ? "phalanx undo" : "phalanx undo -hex ", out);
-    if (is_text)
-        cli_print_shell_word(out, d->prefix);
-    else
-        cli_print_bytes(out, d->prefix, CLI_HEX);
+    cli_print_key_command(out, "undo", d->prefix);
     (void)fprintf(out, " -revisions %" PRId64, group->first);
     if (group->last > group->first)
         (void)fprintf(out, "-%" PRId64, group->last);
-    for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
-        if (!(given & CLI_FLAG_BIT(kept[i].flag)))
-            continue;
-        (void)fprintf(out, " -%s", cli_flag_info(kept[i].flag)->name);
-        cli_print_shell_word(out, bytes_of(kept[i].text,
-                                           strcspn(kept[i].text,
-                                                   kept[i].flag == CLI_FLAG_USER ? ":" : "")));
+    cli_print_connection_flags(out, f);
+    if (f->backup_url) {
+        (void)fputs(" -backup", out);
+        cli_print_shell_word(out, bytes_of_text(f->backup_url));
+    }
+    if (f->by || group->is_interleaved) {
+        (void)fputs(" -by", out);
+        cli_print_shell_word(out, bytes_of_text(group->client));
     }
     if (f->cluster_id != 0)
         (void)fprintf(out, " -cluster %016" PRIx64, f->cluster_id);

@@ -1,0 +1,19 @@
+/* Commands that a message advises. They can be pasted into a shell, and reach the same cluster. */
+#ifndef PHALANX_CLI_ADVICE_H
+#define PHALANX_CLI_ADVICE_H
+
+#include "base/bytes.h"
+#include "phalanx/flags.h"
+
+#include <stdio.h>
+
+/* Whether a person reads the messages, so that a hint helps and disturbs no script. */
+bool cli_shows_hints(const struct cli_flags *flags);
+
+/* Prints `phalanx COMMAND KEY`, with -hex if the key cannot be typed as an argument. */
+void cli_print_key_command(FILE *out, const char *command, struct bytes key);
+
+/* Prints the flags of this command line that choose the cluster and the user, but no password. */
+void cli_print_connection_flags(FILE *out, const struct cli_flags *flags);
+
+#endif
