@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 /* Probes report a server's state, so by default they do not wait for a failover. */
 #define PROBE_TIMEOUT_MS 5000
@@ -28,6 +29,9 @@
 
 /* After a failed request of a running command, and between two looks at its credentials. */
 #define PAUSE_MS 1000
+
+/* On a terminal, a command that has found no server for this long says so. */
+#define NOTICE_MS 1000
 
 struct cli_caller {
     uint64_t timeout_ms;
@@ -44,6 +48,7 @@ struct cli_caller {
     bool was_too_large;     /* the newest request, if that was expected */
     bool was_retried;       /* the newest request */
     struct failure failure; /* why the newest request failed */
+    bool may_tell_waiting;  /* on a terminal, until it has connected or has told */
     struct cli_refusal refusal;
     uint64_t retry_at_ms; /* after a refusal; 0: at once */
     uint64_t generation;  /* of the credentials, when the newest request began */
@@ -117,7 +122,10 @@ static struct cli_caller *caller_with_own_credentials(const struct cli_flags *fl
 }
 
 struct cli_caller *cli_caller_new(const struct cli_flags *flags) {
-    return caller_with_own_credentials(flags, true);
+    struct cli_caller *caller = caller_with_own_credentials(flags, true);
+    if (caller != NULL)
+        caller->may_tell_waiting = isatty(STDERR_FILENO);
+    return caller;
 }
 
 struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
@@ -285,14 +293,43 @@ static const struct rpc_outcome unconnected = {.code = RPC_UNAVAILABLE,
                                                .is_not_applied = true,
                                                .detail = "cannot connect"};
 
+static void tell_waiting(const struct cli_caller *caller, size_t first, size_t count,
+                         uint64_t timeout_ms) {
+    struct failure addresses = {0};
+    for (size_t i = first; i < first + count; i++)
+        failure_print(&addresses, "%s%s%s", addresses.text, i > first ? ", " : "",
+                      caller->addresses[i]);
+    cli_error("waiting for a server at %s, for up to %g s; -addr chooses another one",
+              addresses.text, (double)timeout_ms / 1000);
+}
+
+/* Like cli_pool_connect(), for a request that began at `begun_at_ms`. The pool is the caller's own,
+ * or else the one for probes of the address with this index. */
+static enum rpc_connection connect_pool(struct cli_caller *caller, struct cli_pool *pool,
+                                        size_t index, uint64_t begun_at_ms, uint64_t until_ms,
+                                        struct rpc_outcome *ret_outcome) {
+    bool is_probe = pool != caller->pool;
+    uint64_t timeout_ms = is_probe ? caller->probe_timeout_ms : caller->timeout_ms;
+    uint64_t notice_at_ms = caller->may_tell_waiting ? begun_at_ms + NOTICE_MS : until_ms;
+    enum rpc_connection connection =
+        cli_pool_connect(pool, least(notice_at_ms, until_ms), timeout_ms, ret_outcome);
+    if (connection == RPC_CONNECTED)
+        caller->may_tell_waiting = false;
+    if (connection != RPC_CONNECTING || notice_at_ms >= until_ms)
+        return connection;
+    tell_waiting(caller, index, is_probe ? 1 : caller->count, timeout_ms);
+    caller->may_tell_waiting = false;
+    return cli_pool_connect(pool, until_ms, timeout_ms, ret_outcome);
+}
+
 void cli_caller_ask(struct cli_caller *caller, size_t index, cli_attempt *attempt, void *context,
                     struct rpc_outcome *ret_outcome) {
     struct cli_pool *pool = caller->probes[index];
-    uint64_t deadline_ms = clock_ms() + caller->probe_timeout_ms;
+    uint64_t begun_at_ms = clock_ms(), deadline_ms = begun_at_ms + caller->probe_timeout_ms;
     enum rpc_connection connection;
     cli_pool_start_over(pool);
     do
-        connection = cli_pool_connect(pool, deadline_ms, caller->probe_timeout_ms, ret_outcome);
+        connection = connect_pool(caller, pool, index, begun_at_ms, deadline_ms, ret_outcome);
     while (connection == RPC_DISCONNECTED && cli_pool_has_untried(pool));
     if (connection == RPC_CONNECTED)
         ask(caller, cli_pool_client(pool), attempt, context, deadline_ms, ret_outcome);
@@ -384,8 +421,8 @@ static bool await_connection(struct pursuit *p) {
     struct cli_caller *caller = p->caller;
     uint64_t reserve_ms = p->sent_count > 0 ? least(RETRY_MS_MIN, caller->timeout_ms / 4) : 0;
     for (;;) {
-        enum rpc_connection connection = cli_pool_connect(caller->pool, p->deadline_ms - reserve_ms,
-                                                          caller->timeout_ms, &p->outcome);
+        enum rpc_connection connection = connect_pool(caller, caller->pool, 0, p->begun_at_ms,
+                                                      p->deadline_ms - reserve_ms, &p->outcome);
         if (connection == RPC_CONNECTING)
             return false;
         const struct cli_route *route = cli_pool_route(caller->pool);
