@@ -1,4 +1,4 @@
-phalanx_program(phalanx cli FOLDERS admin client doctor import keys mirror output push undo PRIVATE json-c sodium z
+phalanx_program(phalanx cli FOLDERS admin client complete doctor edit import keys mirror output push undo PRIVATE json-c sodium z
   ROOMS about backup debug findings health rpc pki gossip recovery etcd_data store kv raft ground)
 
 # The loader searches the libraries in link order, and reaches gRPC's C++ runtime only after some

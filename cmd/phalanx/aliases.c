@@ -31,10 +31,15 @@ static const struct alias flags[] = {
     {"cacert", "tls-ca"}, {"cert", "tls-cert"},
     {"key", "tls-key"},   {"w", "o"},
     {"write-out", "o"},   {"command-timeout", "timeout"},
-    {"name", "node-id"},
+    {"name", "node-id"},  {"r", "R"},
+    {"recursive", "R"},
 };
 
 const char *cli_alias_command(const char *const *words, size_t count, size_t *ret_words) {
+    if (count == 1 && strcmp(words[0], "backup") == 0) {
+        *ret_words = 1;
+        return "backup status";
+    }
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         size_t matched = cli_words_matched(commands[i].theirs, words, count);
         if (matched == 0)

@@ -33,9 +33,10 @@
 
 #define POINT \
     FLAG(OUTPUT), FLAG(REVISION), FLAG(TIME), FLAG(BEFORE), FLAG(CLUSTER), FLAG(ALLOW_PLAINTEXT)
+#define FINDING_URL ENDPOINT, FLAG(USER), FLAG(TIMEOUT)
 #define BACKUP_URL \
-    "URL is the servers' BACKUP_URL. BACKUP_KEY or BACKUP_KEY_FILE, and the AWS_* variables,\n" \
-    "are read as a server reads them."
+    "Without URL, it uses BACKUP_URL, or else the cluster's; only then is a server asked.\n" \
+    "BACKUP_KEY or BACKUP_KEY_FILE, and the AWS_* variables, are read as a server reads them."
 
 /* Of commands that read snapshots and data directories, and of those that build one. */
 #define OFFLINE FLAG(ACCEPT_LOSS), FLAG(WAL_DIR)
@@ -59,10 +60,23 @@ const struct cli_command cli_commands[] = {
      "Prints the raw value, followed by a newline on a terminal.\n"
      "Exits with 3 if the key does not exist.",
      1, 1, FLAGS(READING, FLAG(REV), FLAG(TIME), FLAG(BEFORE)), cli_run_get},
+    {"ls", "[PREFIX]", NULL, "list the keys and subfolders of a folder",
+     "Prints one level, with a slash after each subfolder. `config` and `config/` both list that\n"
+     "folder; if there is none, `config` lists the key. Names are whole keys, escaped as in\n"
+     "`scan`, and only those that you may read. -l prints a dash for what is unknown.\n"
+     "Exits with 3 if it finds nothing, unless the whole store is empty.",
+     0, 1, FLAGS(READING, FLAG(LONG), FLAG(RECURSIVE)), cli_run_ls},
+    {"edit", "KEY", NULL, "change a key in your editor",
+     "Opens $VISUAL or $EDITOR on a private copy of the value, and writes it back unless somebody\n"
+     "has changed the key meanwhile; then it exits with 6. A missing key is created, and a lease\n"
+     "stays. A final newline that the value did not have is dropped. Exits with 1 if the editor\n"
+     "fails, or if a JSON object or array is no longer valid.\n"
+     "After any failure your text is kept, and the message says where.",
+     1, 1, FLAGS(ASKING, ENCODINGS), cli_run_edit},
     {"delete", "KEY", NULL, "delete a key",
      "Prints the revision, and with -prefix the number of keys deleted, all in one revision.\n"
-     "During an upgrade from 2.1, or on a full disk, more than 131,072 keys are deleted in\n"
-     "batches, which requires read permission.\n"
+     "If the cluster refuses that, as it does on a full disk for more than 131,072 keys, they are\n"
+     "deleted in batches, which requires read permission. `phalanx undo` brings keys back.\n"
      "Exits with 3 if the key does not exist.",
      1, 1, FLAGS(WRITING, FLAG(IS_PREFIX), FLAG(DRY_RUN)), cli_run_delete},
     {"scan", "[START [END]]", NULL, "print keys and values in order",
@@ -353,38 +367,45 @@ const struct cli_command cli_commands[] = {
      FLAGS(BUILDING, FLAG(NO_BUMP), OWN(BACKUP, "apply the newer writes of this backup, or none"),
            FLAG(ALLOW_PLAINTEXT)),
      cli_run_recover},
+    {"backup status", "", NULL, "show whether there is a backup, and what it can restore",
+     "`phalanx backup` does the same. It prints what the server knows: the URL, the lag, and the\n"
+     "newest span of times that can be restored. `backup list` reads the backup itself.\n"
+     "Exits with 1 if the backup is failing. Without a backup, it says how to turn it on.",
+     0, 0, FLAGS(ASKING), cli_run_backup_status},
     {"backup now", "", NULL, "upload a new base of the backup, and wait for it",
      "It also confirms that a moved data directory, or an empty folder, may be used.\n"
      "-timeout applies to each request for the progress, not to the whole upload.",
      0, 0, FLAGS(ASKING), cli_run_backup_now},
-    {"backup list", "URL", NULL, "show the revisions and times that a backup can restore",
-     BACKUP_URL, 1, 1, FLAGS(FLAG(OUTPUT), FLAG(CLUSTER)), cli_run_backup_list},
-    {"backup verify", "URL", NULL, "read a whole backup, replay it and compare state hashes",
+    {"backup list", "[URL]", NULL, "show the revisions and times that a backup can restore",
+     BACKUP_URL, 0, 1, FLAGS(FINDING_URL, FLAG(OUTPUT), FLAG(CLUSTER)), cli_run_backup_list},
+    {"backup verify", "[URL]", NULL, "read a whole backup, replay it and compare state hashes",
      "Exits with 1 if an object is missing or corrupt. Needs space for the state in "
      "TMPDIR.\n" BACKUP_URL,
-     1, 1, FLAGS(FLAG(OUTPUT), FLAG(CLUSTER), FLAG(ALLOW_PLAINTEXT)), cli_run_backup_verify},
-    {"backup restore", "URL", NULL, "create a data directory from any point in a backup",
+     0, 1, FLAGS(FINDING_URL, FLAG(OUTPUT), FLAG(CLUSTER), FLAG(ALLOW_PLAINTEXT)),
+     cli_run_backup_verify},
+    {"backup restore", "[URL]", NULL, "create a data directory from any point in a backup",
      "Restores the newest point unless -revision or -time is given. The revision is bumped, so\n"
      "watchers list again. Restore one node; the others join it with empty "
      "directories.\n" BACKUP_URL,
-     1, 1, FLAGS(POINT, TARGET, FLAG(NO_BUMP)), cli_run_backup_restore},
-    {"backup export", "URL", NULL, "print keys as they were at a point in a backup",
-     "  phalanx backup export URL -prefix app/ -time '10m ago' | phalanx import\n"
+     0, 1, FLAGS(FINDING_URL, POINT, TARGET, FLAG(NO_BUMP)), cli_run_backup_restore},
+    {"backup export", "[URL]", NULL, "print keys as they were at a point in a backup",
+     "  phalanx backup export -prefix app/ -time '10m ago' | phalanx import\n"
      "Leases are omitted. Needs space for the state in TMPDIR.\n" BACKUP_URL,
-     1, 1, FLAGS(POINT, FLAG(PREFIX), ENCODINGS), cli_run_backup_export},
-    {"backup history", "URL KEY", NULL, "show who changed a key and when, as far back as a backup",
+     0, 1, FLAGS(FINDING_URL, POINT, FLAG(PREFIX), ENCODINGS), cli_run_backup_export},
+    {"backup history", "[URL] KEY", NULL,
+     "show who changed a key and when, as far back as a backup",
      "Includes versions that the cluster has compacted. Exits with 3 if the backup has none.\n"
      "Needs space for the state in TMPDIR.\n" BACKUP_URL,
-     2, 2, FLAGS(FLAG(OUTPUT), FLAG(CLUSTER), FLAG(ALLOW_PLAINTEXT), ENCODINGS),
+     1, 2, FLAGS(FINDING_URL, FLAG(OUTPUT), FLAG(CLUSTER), FLAG(ALLOW_PLAINTEXT), ENCODINGS),
      cli_run_backup_history},
-    {"backup failover", "URL", NULL, "let a waiting standby restore a cluster that has stopped",
+    {"backup failover", "[URL]", NULL, "let a waiting standby restore a cluster that has stopped",
      "Blank nodes with BACKUP_RESTORE=auto wait for this if they have seen the cluster run.\n"
      "It needs -cluster, and holds until that cluster next writes to the backup.\n" BACKUP_URL,
-     1, 1, FLAGS(FLAG(CLUSTER)), cli_run_backup_failover},
-    {"backup unseal", "URL SEAL", NULL, "lift the seal that an abandoned automatic restore left",
+     0, 1, FLAGS(FINDING_URL, FLAG(CLUSTER)), cli_run_backup_failover},
+    {"backup unseal", "[URL] SEAL", NULL, "lift the seal that an abandoned automatic restore left",
      "The sealed nodes and `backup list` show SEAL. First make sure that no restored cluster\n"
      "is running. Exits with 1 if the backup holds one.\n" BACKUP_URL,
-     2, 2, NO_FLAGS, cli_run_backup_unseal},
+     1, 2, FLAGS(FINDING_URL), cli_run_backup_unseal},
     {"keygen", "", NULL, "print a new random key",
      "For CLUSTER_KEY, GOSSIP_KEY or BACKUP_KEY. Needs no server.", 0, 0, NO_FLAGS, cli_run_keygen},
     {"cert revoke", "FILE|USER", NULL, "revoke a client certificate, or all of a user's",

@@ -41,6 +41,10 @@ const struct cli_command *cli_command_find(const char *const *words, size_t coun
 
 bool cli_command_takes(const struct cli_command *command, enum cli_flag flag);
 
+/* The flag that a word such as -o or --limit=5 means for the command, which may be NULL.
+ * CLI_FLAG_COUNT: none. */
+enum cli_flag cli_flag_of_word(const struct cli_command *command, const char *word);
+
 /* Whether a command's first word is `word`, as in "snapshot". */
 bool cli_command_is_group(const char *word);
 
@@ -52,6 +56,8 @@ enum cli_exit cli_run_at_all_members(const struct cli_invocation *invocation);
 
 enum cli_exit cli_run_put(const struct cli_invocation *invocation);
 enum cli_exit cli_run_get(const struct cli_invocation *invocation);
+enum cli_exit cli_run_ls(const struct cli_invocation *invocation);
+enum cli_exit cli_run_edit(const struct cli_invocation *invocation);
 enum cli_exit cli_run_delete(const struct cli_invocation *invocation);
 enum cli_exit cli_run_delete_dry(const struct cli_invocation *invocation);
 enum cli_exit cli_run_scan(const struct cli_invocation *invocation);
@@ -101,6 +107,7 @@ enum cli_exit cli_run_snapshot_save(const struct cli_invocation *invocation);
 enum cli_exit cli_run_snapshot_inspect(const struct cli_invocation *invocation);
 enum cli_exit cli_run_recover(const struct cli_invocation *invocation);
 enum cli_exit cli_run_snapshot_restore(const struct cli_invocation *invocation);
+enum cli_exit cli_run_backup_status(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_now(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_list(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_verify(const struct cli_invocation *invocation);
@@ -138,7 +145,7 @@ enum cli_exit cli_run_version(const struct cli_invocation *invocation);
 enum cli_exit cli_run_completion(const struct cli_invocation *invocation);
 enum cli_exit cli_run_help(const struct cli_invocation *invocation);
 
-/* The help of one command; NULL: of all. `word` limits the list to one group; or NULL. */
-void cli_help_print(const struct cli_command *command, const char *word);
+/* The help of the command or the group that the words name; without words, of all. */
+void cli_help_print(const char *const *words, size_t count);
 
 #endif

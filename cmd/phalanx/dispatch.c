@@ -12,7 +12,7 @@
 /* No command at all: -help and -version stand alone, too. */
 static enum cli_exit run_bare(const struct cli_flags *flags) {
     if (flags->wants_help)
-        cli_help_print(NULL, NULL);
+        cli_help_print(NULL, 0);
     else if (flags->wants_version)
         return cli_run_version(&(struct cli_invocation){.flags = flags});
     else
@@ -27,7 +27,7 @@ static enum cli_exit run_none(const struct cli_flags *flags, const char *const *
     bool is_group = cli_command_is_group(words[0]);
     const char *second = is_group && count > 1 ? words[1] : "";
     if (is_group && flags->wants_help) {
-        cli_help_print(NULL, words[0]);
+        cli_help_print(words, 1);
         return CLI_EXIT_OK;
     }
     int shown = (int)strcspn(words[0], ":"); /* a password may follow */
@@ -68,6 +68,15 @@ static enum cli_exit refuse(const struct cli_command *command, const struct cli_
     return CLI_EXIT_USAGE;
 }
 
+/* A command that takes a backup's URL may need no server, and then must not depend on a context or
+ * get the local service's credentials. It prepares its connection itself (backup_status.h). */
+static bool prepare_connection(const struct cli_command *command, struct cli_flags *flags) {
+    if (strstr(command->arguments, "[URL]") != NULL)
+        return true;
+    return (!cli_command_takes(command, CLI_FLAG_CONTEXT) || cli_context_apply(flags)) &&
+           (!cli_command_takes(command, CLI_FLAG_USER) || cli_login_complete(flags));
+}
+
 static enum cli_exit run_words(struct cli_flags *flags, const char *const *words, size_t count) {
     size_t named = 0;
     if (count == 0)
@@ -76,12 +85,11 @@ static enum cli_exit run_words(struct cli_flags *flags, const char *const *words
     if (command == NULL)
         return run_none(flags, words, count);
     if (flags->wants_help) {
-        cli_help_print(command, NULL);
+        cli_help_print(words, named);
         return CLI_EXIT_OK;
     }
     if (!flags_fit(command, flags) || !arguments_fit(command, count - named) ||
-        (cli_command_takes(command, CLI_FLAG_CONTEXT) && !cli_context_apply(flags)) ||
-        (cli_command_takes(command, CLI_FLAG_USER) && !cli_login_complete(flags)))
+        !prepare_connection(command, flags))
         return refuse(command, flags);
     struct cli_invocation invocation = {command, flags, words + named, count - named};
     return flags->wants_all_members ? cli_run_at_all_members(&invocation)

@@ -8,6 +8,8 @@ static const struct {
 } examples[] = {
     {"put", "config/color blue"},
     {"get", "config/color"},
+    {"ls", "config/ -l"},
+    {"edit", "config/app.json"},
     {"delete", "config/ -prefix -dry-run"},
     {"scan", "-prefix config/ -keys-only"},
     {"watch", "config/ -prefix"},

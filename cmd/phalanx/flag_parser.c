@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 /* Returns CLI_FLAG_COUNT if no flag has this name or alias. */
 static enum cli_flag flag_named(const char *name, size_t len) {
@@ -56,8 +57,7 @@ static bool fail_unknown(struct parser *p, const char *word, const char *name, s
 
 /* Returns the flag that this name means for the command. Before the command's name, and if the
  * command has no such flag, that is the first one of the name. */
-static enum cli_flag choose_meaning(const struct parser *p, enum cli_flag flag) {
-    const struct cli_command *command = command_of(p);
+static enum cli_flag choose_meaning(const struct cli_command *command, enum cli_flag flag) {
     if (command == NULL || flag == CLI_FLAG_COUNT)
         return flag;
     for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;
@@ -70,6 +70,11 @@ static enum cli_flag choose_meaning(const struct parser *p, enum cli_flag flag) 
 
 static const char *name_of(const char *word) {
     return word + (word[1] == '-' ? 2 : 1);
+}
+
+enum cli_flag cli_flag_of_word(const struct cli_command *command, const char *word) {
+    const char *name = name_of(word);
+    return choose_meaning(command, flag_named(name, strcspn(name, "=")));
 }
 
 /* A dash alone is stdin, and -5 is a number. */
@@ -104,7 +109,7 @@ static bool fail_without_value(struct parser *p, enum cli_flag flag) {
 static bool parse_flag(struct parser *p, const char *word) {
     const char *name = name_of(word);
     size_t len = strcspn(name, "=");
-    enum cli_flag flag = choose_meaning(p, flag_named(name, len));
+    enum cli_flag flag = cli_flag_of_word(command_of(p), word);
     if (flag == CLI_FLAG_COUNT)
         return fail_unknown(p, word, name, len);
     p->flags.given |= CLI_FLAG_BIT(flag);
@@ -121,6 +126,13 @@ static bool parse_flag(struct parser *p, const char *word) {
     if (wanted != NULL)
         return fail(p, word, "must be ", wanted);
     return true;
+}
+
+/* The only switches of one letter are those of `ls`, and people write them together. */
+static bool parse_flags(struct parser *p, const char *word) {
+    if (strcasecmp(word, "-lR") == 0 || strcasecmp(word, "-Rl") == 0)
+        return parse_flag(p, "-l") && parse_flag(p, "-R");
+    return parse_flag(p, word);
 }
 
 /* etcdctl's `get KEY --prefix` is `scan -prefix KEY` here. */
@@ -158,9 +170,10 @@ static bool check_declared(const struct parser *p, size_t error_size) {
             continue;
         const struct cli_command *taker = only_taker(flag);
         (void)snprintf(p->error, error_size,
-                       choose_meaning(p, flag) != flag ? "%s: write -%s after the command's name"
-                       : taker                         ? "%s: takes no -%s; `phalanx %s` does"
-                                                       : "%s: takes no -%s; see `phalanx help %s`",
+                       choose_meaning(command, flag) != flag
+                           ? "%s: write -%s after the command's name"
+                       : taker ? "%s: takes no -%s; `phalanx %s` does"
+                               : "%s: takes no -%s; see `phalanx help %s`",
                        command->name, cli_flag_info(flag)->name, (taker ? taker : command)->name);
         return false;
     }
@@ -186,7 +199,7 @@ bool cli_flags_parse(size_t count, const char *const *words, struct cli_flags *r
             p.flags.dashes_at = p.argument_count;
         } else if (!has_flags || !is_flag(word)) {
             ret_arguments[p.argument_count++] = word;
-        } else if (!parse_flag(&p, word)) {
+        } else if (!parse_flags(&p, word)) {
             p.error_size = 0; /* the first error is kept */
         }
     }

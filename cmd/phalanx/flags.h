@@ -34,6 +34,8 @@ enum cli_flag {
     CLI_FLAG_WAIT,
     CLI_FLAG_LEASE,
     CLI_FLAG_KEYS_ONLY,
+    CLI_FLAG_LONG,
+    CLI_FLAG_RECURSIVE,
     CLI_FLAG_DRY_RUN,
     CLI_FLAG_DELETE,
     CLI_FLAG_ALL,
@@ -120,6 +122,8 @@ struct cli_flags {
     int64_t lease;    /* when given */
     uint64_t wait_ms; /* when given */
     bool keys_only;
+    bool is_long;
+    bool is_recursive;
     bool is_dry_run;
     bool deletes; /* push: keys without a file are deleted */
     bool wants_origin;

@@ -16,11 +16,12 @@ static const struct {
     const char *title;
     const char *words;
 } sections[] = {
-    {"Keys", " put get delete scan watch history undo txn du "},
+    {"Keys", " put get ls edit delete scan watch history undo txn du "},
     {"Monitoring", " health doctor status top clients dashboard "},
+    {"Maintenance", " ok-to-stop compact defrag "},
     {"Configuration, service discovery, locks and leases",
      " push mirror mirrors register lock locks elect lease "},
-    {"Backup, import and recovery", " export import snapshot backup recover compact defrag "},
+    {"Backup, import and recovery", " export import snapshot backup recover "},
     {"Membership and placement", " members member transfer-leader leader reads "},
     {"Security", " keygen cert revocations login auth user role "},
     {"Other", ""},
@@ -77,8 +78,13 @@ static void print_section(size_t section, const char *group) {
     }
 }
 
-void cli_help_print(const struct cli_command *command, const char *word) {
-    if (command != NULL) {
+void cli_help_print(const char *const *words, size_t count) {
+    size_t named = 0;
+    const struct cli_command *command = cli_command_find(words, count, &named);
+    const char *word = count > 0 ? words[0] : NULL;
+    /* `backup` stands for a command, but its help is that of the group. */
+    if (command != NULL &&
+        (count > 1 || !cli_command_is_group(word) || !strcmp(command->name, word))) {
         print_command(command);
         return;
     }
@@ -95,14 +101,15 @@ void cli_help_print(const struct cli_command *command, const char *word) {
            "\n"
            "Exit codes: 0 ok, 1 error, 2 usage, 3 no such key or node, 4 unavailable and not "
            "applied,\n"
-           "5 outcome unknown, 6 precondition failed or change refused.\n");
+           "5 outcome unknown, 6 precondition failed or change refused, 75 not now, or -wait ran "
+           "out.\n");
 }
 
 enum cli_exit cli_run_help(const struct cli_invocation *invocation) {
     size_t named = 0;
     const char *const *words = invocation->arguments;
     size_t count = invocation->argument_count;
-    const struct cli_command *command = cli_command_find(words, count, &named);
+    (void)cli_command_find(words, count, &named); /* `named` stays 0 if there is none */
     bool is_group = count == 1 && cli_command_is_group(words[0]);
     if (count > 0 && named != count && !is_group) {
         const char *meant = cli_suggest_command(words, count);
@@ -110,7 +117,7 @@ enum cli_exit cli_run_help(const struct cli_invocation *invocation) {
                          meant == NULL ? "" : " ", meant == NULL ? "" : meant,
                          meant == NULL ? "lists them" : "may be what you look for");
     }
-    cli_help_print(command, is_group ? words[0] : NULL);
+    cli_help_print(words, count);
     return CLI_EXIT_OK;
 }
 

@@ -6,6 +6,9 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+/* TMPDIR, or else a directory whose files survive a reboot. */
+const char *cli_spool_directory(void);
+
 /* Create the one spool of this process, for writing and reading. A signal that ends the process
  * deletes it, until cli_spool_keep(). NULL: a line on stderr says why. */
 FILE *cli_spool_create(const char *command);

@@ -18,7 +18,7 @@ static const struct synonym commands[] = {
     {"kv put", "put"},
     {"kv get", "get"},
     {"kv delete", "delete"},
-    {"kv", "scan"},
+    {"kv", "ls"},
     {"set", "put"},
     {"write", "put"},
     {"read", "get"},
@@ -27,9 +27,10 @@ static const struct synonym commands[] = {
     {"remove", "delete"},
     {"unset", "delete"},
     {"unlink", "delete"},
-    {"ls", "scan"},
-    {"list", "scan"},
-    {"keys", "scan"},
+    {"list", "ls"},
+    {"keys", "ls"},
+    {"dir", "ls"},
+    {"tree", "ls -R"},
     {"range", "scan"},
     {"info", "status"},
     {"ping", "status"},
@@ -43,8 +44,9 @@ static const struct synonym commands[] = {
     {"join", "member add"},
     {"failover", "transfer-leader"},
     {"save", "snapshot save"},
-    {"backup", "snapshot save"},
-    {"restore", "snapshot restore"},
+    {"backup save", "snapshot save"},
+    {"backup ls", "backup list"},
+    {"restore", "backup restore"},
     {"monitor", "top"},
     {"subscribe", "watch"},
     {"tail", "watch"},
@@ -119,10 +121,9 @@ static bool are_slips(const char *name, const char *const *words, size_t count) 
            is_slip(words[1], strlen(words[1]), name + len + 1, strlen(name + len + 1));
 }
 
-/* The argument of these commands is a folder or a pattern. To `scan` it would be only the first
- * key, and all later folders would be printed too, with their values. */
+/* The argument of these commands is a folder, or a pattern such as conf*, which `ls` does not take. */
 static const char *suggest_listing(const char *const *words, size_t count) {
-    static const char *const listings[] = {"ls", "list", "keys", "kv ls", "kv list"};
+    static const char *const listings[] = {"list", "keys", "kv ls", "kv list"};
     static char line[128];
     for (size_t i = 0; i < sizeof listings / sizeof listings[0]; i++) {
         size_t matched = cli_words_matched(listings[i], words, count);
@@ -134,8 +135,10 @@ static const char *suggest_listing(const char *const *words, size_t count) {
                (isalnum((uint8_t)folder[len]) || strchr("/._-", folder[len])))
             len++;
         if (len == 0 || (folder[len] != '\0' && strcmp(&folder[len], "*") != 0))
-            return "scan -prefix PREFIX -keys-only";
-        (void)snprintf(line, sizeof line, "scan -prefix %.*s -keys-only", len, folder);
+            return "ls PREFIX";
+        bool is_folder = folder[len] == '\0' || folder[len - 1] == '/';
+        (void)snprintf(line, sizeof line, is_folder ? "ls %.*s" : "scan -prefix %.*s -keys-only",
+                       len, folder);
         return line;
     }
     return NULL;

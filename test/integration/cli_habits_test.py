@@ -50,10 +50,10 @@ def etcdctls_other_flags_are_refused_by_name(story):
 
 
 @test
-def the_advice_for_ls_lists_only_that_folder(story):
+def the_advice_for_a_listing_lists_only_that_folder(story):
     sh = Shell(story.server().start().address)
     sh.ok("import", stdin=b"config/a\t1\nsecrets/db\tpassword\n")
-    for words in ("ls", "config/"), ("keys", "config/*"), ("kv", "list", "config/"):
+    for words in ("list", "config"), ("keys", "conf*"), ("keys", "config/*"), ("kv", "list", "config/"):
         advice = re.search(r"did you mean `phalanx (.*)`", sh(*words)[2].decode())[1]
         expect(sh.ok(*advice.split()) == b"config/a\n", words, advice)
 

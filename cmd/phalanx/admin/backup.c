@@ -1,7 +1,9 @@
-/* backup list, verify, restore, export, history, unseal and failover. They need no server. */
+/* backup list, verify, restore, export, history, unseal and failover. With a URL, they need no
+ * server. */
 #include "backup/archive.h"
 #include "backup/times.h"
 #include "base/prefix.h"
+#include "phalanx/admin/backup_status.h"
 #include "phalanx/admin/sources.h"
 #include "phalanx/argument.h"
 #include "phalanx/host.h"
@@ -16,6 +18,7 @@
 struct job {
     const struct cli_invocation *invocation;
     const struct cli_flags *flags;
+    const char *url;
     struct cli_sources reporter;
     struct backup_archive *archive;
     struct backup_target target;
@@ -24,6 +27,11 @@ struct job {
     uint64_t at_ms; /* time of the last entry applied to `restore` */
     uint64_t change_count;
 };
+
+/* KEY or SEAL, which follow the optional URL. */
+static const char *last_argument(const struct cli_invocation *invocation) {
+    return invocation->arguments[invocation->argument_count - 1];
+}
 
 /* ---- Output -------------------------------------------------------------------------------- */
 
@@ -96,7 +104,7 @@ static void print_archive(const struct job *job, bool is_verified) {
     struct json json = {.w = cli_stdout()};
     char size[TEXT_SIZE_BYTES];
     if (!job->flags->is_json) {
-        printf("%s: %" PRIu64 " objects, %s%s\n", job->invocation->arguments[0], totals.objects,
+        printf("%s: %" PRIu64 " objects, %s%s\n", job->url, totals.objects,
                text_print_size(size, totals.bytes), is_verified ? ", all valid" : "");
         print_spans(stdout, job->archive);
         return;
@@ -118,7 +126,7 @@ static void print_command_for_others(const struct job *job) {
     struct backup_span only = {0};
     (void)backup_next_span(job->archive, &only); /* the restore has used a span */
     printf("            phalanx backup restore");
-    cli_print_shell_word(stdout, bytes_of_text(job->invocation->arguments[0]));
+    cli_print_shell_word(stdout, bytes_of_text(job->url));
     printf(" -data-dir");
     cli_print_shell_word(stdout, bytes_of_text(flags->data_dir));
     printf(" -replace -cluster %016" PRIx64,
@@ -187,8 +195,7 @@ static bool replay(struct job *job) {
 static enum cli_exit list(struct job *job) {
     print_archive(job, false);
     if (!backup_next_span(job->archive, &(struct backup_span){0}))
-        return fail(job, job->invocation->arguments[0],
-                    "no complete base, so nothing is restorable");
+        return fail(job, job->url, "no complete base, so nothing is restorable");
     return CLI_EXIT_OK;
 }
 
@@ -284,7 +291,7 @@ static void print_change(void *context, const struct kv_event *event,
 
 static enum cli_exit history(struct job *job) {
     struct cli_argument key = {0};
-    if (!cli_argument_read(job->invocation, "KEY", job->invocation->arguments[1], &key))
+    if (!cli_argument_read(job->invocation, "KEY", last_argument(job->invocation), &key))
         return CLI_EXIT_USAGE;
     const struct backup_history_query query = {key.bytes, print_change, job};
     bool is_whole = finish_reading(job, backup_history(job->archive, &query));
@@ -297,16 +304,16 @@ static enum cli_exit history(struct job *job) {
 }
 
 static enum cli_exit unseal(struct job *job) {
-    uint64_t rank = strtoull(job->invocation->arguments[1], NULL, 16);
+    uint64_t rank = strtoull(last_argument(job->invocation), NULL, 16);
     if (backup_unseal(job->archive, rank) != STATUS_OK)
-        return fail(job, job->invocation->arguments[0], backup_problem(job->archive));
+        return fail(job, job->url, backup_problem(job->archive));
     puts("the seal is lifted: the cluster serves again after its next check of the backup");
     return CLI_EXIT_OK;
 }
 
 static enum cli_exit allow_failover(struct job *job) {
     if (backup_allow_failover(job->archive, job->flags->cluster_id) != STATUS_OK)
-        return fail(job, job->invocation->arguments[0], backup_problem(job->archive));
+        return fail(job, job->url, backup_problem(job->archive));
     puts("a standby may now restore this cluster, unless the cluster writes to the backup again");
     return CLI_EXIT_OK;
 }
@@ -320,9 +327,12 @@ static enum cli_exit refuse(const struct cli_invocation *invocation, const char 
 static enum cli_exit run(const struct cli_invocation *invocation,
                          enum cli_exit (*step)(struct job *job)) {
     const struct cli_flags *flags = invocation->flags;
-    const char *url = invocation->arguments[0];
+    bool has_url = invocation->argument_count == invocation->command->arguments_max;
+    char found[BACKUP_URL_BYTES_MAX];
+    const char *url = has_url ? invocation->arguments[0] : found;
     struct job job = {.invocation = invocation,
                       .flags = flags,
+                      .url = url,
                       .target = {.cluster_id = flags->cluster_id,
                                  .revision = flags->revision,
                                  .at_ms = flags->at_ms,
@@ -332,13 +342,15 @@ static enum cli_exit run(const struct cli_invocation *invocation,
         return refuse(invocation, "give either -revision, -time or -before");
     if (flags->before_at_ms > 0) /* 0 would mean the newest point */
         job.target.at_ms = flags->before_at_ms > 1 ? flags->before_at_ms - 1 : 1;
+    enum cli_exit end = has_url ? CLI_EXIT_OK : cli_backup_find_url(invocation, found);
+    if (end != CLI_EXIT_OK)
+        return end;
     cli_host_use_backup(url);
     cli_sources_init(&job.reporter, invocation);
     if (!cli_sources_open_backup(&job.reporter, flags, url))
         return refuse(invocation, job.reporter.failure.text);
     job.archive = job.reporter.sources.backup;
     bool is_restore = step == restore || step == export_keys;
-    enum cli_exit end;
     if (backup_list(job.archive, is_restore ? 0 : flags->cluster_id) != STATUS_OK)
         end = fail(&job, url, backup_problem(job.archive));
     else if (backup_totals(job.archive).objects == 0)
@@ -379,13 +391,17 @@ enum cli_exit cli_run_backup_export(const struct cli_invocation *invocation) {
 }
 
 enum cli_exit cli_run_backup_history(const struct cli_invocation *invocation) {
-    if (*invocation->arguments[1] == '\0')
+    if (*last_argument(invocation) == '\0')
         return refuse(invocation, "KEY must not be empty");
+    const struct bytes first = bytes_of_text(invocation->arguments[0]);
+    if (invocation->argument_count == 1 &&
+        (has_prefix(first, bytes_of_text("file:")) || has_prefix(first, bytes_of_text("s3:"))))
+        return refuse(invocation, "too few arguments: KEY must follow the URL");
     return run(invocation, history);
 }
 
 enum cli_exit cli_run_backup_unseal(const struct cli_invocation *invocation) {
-    const char *seal = invocation->arguments[1];
+    const char *seal = last_argument(invocation);
     if (strlen(seal) != 16 || strspn(seal, "0123456789abcdef") != 16)
         return refuse(invocation, "SEAL has 16 hexadecimal digits: see `phalanx backup list`");
     return run(invocation, unseal);

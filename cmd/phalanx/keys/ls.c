@@ -1,0 +1,229 @@
+/* ls: lists the keys and subfolders of a folder, or else the one key of that name. */
+#include "backup/times.h"
+#include "phalanx/argument.h"
+#include "phalanx/client/messages.h"
+#include "phalanx/keys/ls_details.h"
+#include "phalanx/keys/origin.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* The columns of -l before BY and KEY: SIZE, REVISION, TTL and CHANGED. */
+#define COLUMNS "%7s  %8s  %7s  %-20s  "
+#define NUMBER_BYTES 24
+
+struct ls {
+    const struct cli_flags *flags;
+    struct cli_caller *caller;
+    struct bytes name; /* as it was given */
+    uint64_t printed;
+    int client_width; /* of the column BY; it grows from page to page */
+    struct json json;
+};
+
+/* ---- Output ---------------------------------------------------------------------------------- */
+
+/* USER@ADDRESS, as `undo` lists clients, but escaped. The caller frees it. */
+static char *client_of(const struct kv_origin *origin) {
+    char *text = NULL, address[IP_TEXT_BYTES];
+    size_t len = 0;
+    FILE *out = open_memstream(&text, &len);
+    CHECK(out != NULL);
+    cli_print_escaped(out, origin->user);
+    if (origin->address.len > 0)
+        (void)fprintf(out, "%s%s", origin->user.len > 0 ? "@" : "",
+                      ip_text(&origin->address, address));
+    else if (origin->user.len == 0)
+        (void)fputc('-', out);
+    CHECK(fclose(out) == 0);
+    return text;
+}
+
+static void begin_table(struct ls *ls, const struct cli_details *details, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        char *client = client_of(&details[i].origin);
+        if ((int)strlen(client) > ls->client_width)
+            ls->client_width = (int)strlen(client);
+        free(client);
+    }
+    if (ls->printed == 0 && count > 0 && isatty(STDOUT_FILENO))
+        printf(COLUMNS "%-*s  KEY\n", "SIZE", "REVISION", "TTL", "CHANGED", ls->client_width, "BY");
+}
+
+static void print_columns(const struct ls *ls, const struct cli_entry *entry,
+                          const struct cli_details *details) {
+    char size[NUMBER_BYTES] = "-", revision[NUMBER_BYTES] = "-", ttl[NUMBER_BYTES] = "-";
+    char changed[BACKUP_TIME_BYTES] = "-", time[BACKUP_TIME_BYTES];
+    if (!entry->is_folder) {
+        (void)snprintf(size, sizeof size, "%" PRId64, entry->value_size);
+        (void)snprintf(revision, sizeof revision, "%" PRId64, entry->item.mod_revision);
+    }
+    if (details->lease != 0)
+        (void)snprintf(ttl, sizeof ttl, "%" PRId64 "s", details->ttl_s);
+    if (details->origin.at_ms != 0) /* without the milliseconds */
+        (void)snprintf(changed, sizeof changed, "%.19sZ",
+                       backup_print_time(time, details->origin.at_ms));
+    char *client = client_of(&details->origin);
+    printf(COLUMNS "%-*s  ", size, revision, ttl, changed, ls->client_width, client);
+    free(client);
+}
+
+static void print_json(struct ls *ls, const struct cli_entry *entry,
+                       const struct cli_details *details) {
+    struct json *json = &ls->json;
+    json_open(json, NULL, '{');
+    cli_json_bytes(json, "key", entry->item.key, ls->flags->encoding);
+    json_bool(json, "folder", entry->is_folder);
+    if (!entry->is_folder) {
+        json_i64(json, "size", entry->value_size);
+        json_i64(json, "mod_revision", entry->item.mod_revision);
+        json_i64(json, "create_revision", entry->item.create_revision);
+        json_i64(json, "version", entry->item.version);
+    }
+    if (details != NULL && details->lease != 0) {
+        json_hex(json, "lease", (uint64_t)details->lease);
+        json_i64(json, "ttl", details->ttl_s);
+    }
+    if (details != NULL && !entry->is_folder)
+        cli_origin_json(json, &details->origin);
+    json_close(json, '}');
+}
+
+/* `details` is NULL without -l. */
+static void print_entry(struct ls *ls, const struct cli_entry *entry,
+                        const struct cli_details *details) {
+    ls->printed++;
+    if (ls->flags->is_json) {
+        print_json(ls, entry, details);
+        return;
+    }
+    if (details != NULL)
+        print_columns(ls, entry, details);
+    cli_print_item(stdout, &entry->item, ls->flags->encoding, false);
+}
+
+static enum cli_exit print_entries(struct ls *ls, const struct cli_entry *entries, size_t count) {
+    struct arena memory = {0};
+    struct cli_details *details = NULL;
+    enum cli_exit end = CLI_EXIT_OK;
+    if (ls->flags->is_long)
+        end = cli_details_read(ls->caller, entries, count, &memory, &details);
+    if (details != NULL && !ls->flags->is_json)
+        begin_table(ls, details, count);
+    for (size_t i = 0; i < count && end == CLI_EXIT_OK; i++)
+        print_entry(ls, &entries[i], details != NULL ? &details[i] : NULL);
+    arena_close(&memory);
+    return end == CLI_EXIT_OK && !cli_output_flush() ? CLI_EXIT_ERROR : end;
+}
+
+/* ---- What the name stands for ---------------------------------------------------------------- */
+
+static bool is_folder_name(struct bytes name) {
+    return name.len == 0 || name.data[name.len - 1] == '/';
+}
+
+static enum cli_exit list_folder(struct ls *ls, struct cli_listing *listing) {
+    enum cli_exit end = CLI_EXIT_OK;
+    while (end == CLI_EXIT_OK && !listing->is_at_end) {
+        end = cli_listing_read(listing);
+        if (end == CLI_EXIT_OK)
+            end = print_entries(ls, listing->entries, listing->count);
+    }
+    return end;
+}
+
+/* Prints nothing if the key is missing. Clears `is_denied` if the user may read it. */
+static enum cli_exit list_key(struct ls *ls, bool *is_denied) {
+    const struct kv_request request = {.operation = KV_RANGE,
+                                       .range.span.key = ls->name,
+                                       .is_stale = ls->flags->is_stale};
+    struct kv_response response;
+    cli_caller_expect(ls->caller, RPC_PERMISSION_DENIED);
+    enum cli_exit end = cli_caller_etcd(ls->caller, "ls", &request, NULL, true, &response);
+    if (end != CLI_EXIT_OK)
+        return cli_caller_code(ls->caller) == RPC_PERMISSION_DENIED ? CLI_EXIT_OK : end;
+    *is_denied = false;
+    if (response.result.item_count == 0)
+        return CLI_EXIT_OK;
+    struct cli_entry entry = {.item = response.result.items[0]};
+    entry.value_size = (int64_t)entry.item.value.len;
+    entry.item.key = ls->name; /* further requests replace the response */
+    entry.item.value = (struct bytes){0};
+    return print_entries(ls, &entry, 1);
+}
+
+/* An empty store has nothing that could have been misspelled. A user who may not scan all keys
+ * learns their number from the server's status, which can lag by a moment. */
+static enum cli_exit conclude_empty(const struct ls *ls) {
+    const struct kv_request request = {.operation = KV_SCAN,
+                                       .limit = 1,
+                                       .is_keys_only = true,
+                                       .is_stale = ls->flags->is_stale};
+    struct kv_response response = {0};
+    struct node_status status = {0};
+    cli_caller_expect(ls->caller, RPC_PERMISSION_DENIED);
+    enum cli_exit end = cli_caller_kv(ls->caller, "ls", &request, &response);
+    bool is_restricted = cli_caller_code(ls->caller) == RPC_PERMISSION_DENIED;
+    if (is_restricted)
+        end = cli_caller_status(ls->caller, "ls", &status);
+    if (end != CLI_EXIT_OK || (response.item_count == 0 && status.key_count == 0))
+        return end;
+    cli_error("ls: no such key or folder%s", is_restricted ? " among those that you may read" : "");
+    return CLI_EXIT_NOT_FOUND;
+}
+
+static enum cli_exit list(struct ls *ls) {
+    uint8_t folder[KEY_BYTES_MAX + 1];
+    memcpy(folder, ls->name.data, ls->name.len);
+    folder[ls->name.len] = '/';
+    struct cli_listing listing = {
+        .caller = ls->caller,
+        .command = "ls",
+        .prefix = bytes_of(folder, ls->name.len + !is_folder_name(ls->name)),
+        .is_recursive = ls->flags->is_recursive,
+        .is_stale = ls->flags->is_stale,
+    };
+    enum cli_exit end = CLI_EXIT_OK;
+    if (listing.prefix.len <= KEY_BYTES_MAX)
+        end = list_folder(ls, &listing);
+    if (end == CLI_EXIT_OK && ls->printed == 0 && !is_folder_name(ls->name))
+        end = list_key(ls, &listing.is_denied);
+    if (end == CLI_EXIT_OK && listing.is_denied) {
+        cli_error("ls: PERMISSION_DENIED: user %s has no read permission for any key%s%s",
+                  cli_quote_key(listing.readable.user).text, ls->name.len > 0 ? " under " : "",
+                  ls->name.len > 0 ? cli_quote_key(listing.prefix).text : "");
+        end = CLI_EXIT_ERROR;
+    }
+    cli_listing_close(&listing);
+    return end == CLI_EXIT_OK && ls->printed == 0 ? conclude_empty(ls) : end;
+}
+
+/* As in `scan`, the JSON object is closed whatever happens, and has `more` after a failure. */
+static enum cli_exit run(void *context, struct cli_caller *caller) {
+    struct ls *ls = context;
+    ls->caller = caller;
+    if (!ls->flags->is_json)
+        return list(ls);
+    ls->json = cli_json_begin();
+    json_open(&ls->json, "items", '[');
+    enum cli_exit end = list(ls);
+    json_close(&ls->json, ']');
+    json_bool(&ls->json, "more", end != CLI_EXIT_OK && end != CLI_EXIT_NOT_FOUND);
+    cli_json_end(&ls->json);
+    return end;
+}
+
+enum cli_exit cli_run_ls(const struct cli_invocation *invocation) {
+    const char *word = invocation->argument_count > 0 ? invocation->arguments[0] : "";
+    struct cli_argument name = {0};
+    if (!cli_argument_read(invocation, "PREFIX", word, &name))
+        return CLI_EXIT_USAGE;
+    struct ls ls = {.flags = invocation->flags, .name = name.bytes, .client_width = 2};
+    enum cli_exit end = name.bytes.len > KEY_BYTES_MAX
+                            ? CLI_USAGE("ls: PREFIX: at most %zu bytes", KEY_BYTES_MAX)
+                            : cli_caller_run(invocation->flags, run, &ls);
+    cli_argument_free(&name);
+    return end;
+}
