@@ -1,9 +1,10 @@
 /* put, get, delete: mostly one request each. */
 #include "phalanx/argument.h"
-#include "phalanx/client/caller.h"
+#include "phalanx/client/listing.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/lease.h"
 #include "phalanx/keys/origin.h"
+#include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
@@ -215,13 +216,13 @@ static enum cli_exit print_get(const struct cli_invocation *invocation,
     return CLI_EXIT_OK;
 }
 
-struct old_get {
+struct get {
     const struct cli_invocation *invocation;
     struct bytes key;
 };
 
 static enum cli_exit get_old(void *context, struct cli_caller *caller) {
-    const struct old_get *get = context;
+    const struct get *get = context;
     const struct cli_flags *flags = get->invocation->flags;
     struct kv_response response;
     struct kv_request request = {
@@ -241,29 +242,76 @@ static enum cli_exit get_old(void *context, struct cli_caller *caller) {
     return print_get(get->invocation, &request, &response);
 }
 
+/* A folder's name alone is outside the prefix that a user with only this folder may read, so this
+ * also follows a denial. */
+static void suggest_ls(const struct cli_flags *flags, struct cli_caller *caller, struct bytes key) {
+    uint8_t folder[KEY_BYTES_MAX];
+    if (!cli_shows_hints(flags) || key.len >= sizeof folder)
+        return;
+    memcpy(folder, key.data, key.len);
+    folder[key.len] = '/';
+    struct cli_listing listing = {
+        .caller = caller,
+        .command = "get",
+        .prefix = bytes_of(folder, key.len + (key.data[key.len - 1] != '/')),
+        .is_stale = flags->is_stale,
+        .page_entries_max = 1,
+    };
+    if (cli_listing_read(&listing) == CLI_EXIT_OK && listing.count > 0) {
+        (void)fputs("this is a folder; to list it: ", stderr);
+        cli_print_key_command(stderr, "ls", listing.prefix);
+        cli_print_connection_flags(stderr, flags);
+        (void)fputc('\n', stderr);
+    }
+    cli_listing_close(&listing);
+}
+
+static enum cli_exit get_newest(void *context, struct cli_caller *caller) {
+    const struct get *get = context;
+    const struct cli_flags *flags = get->invocation->flags;
+    const struct kv_request request = {.operation = KV_GET,
+                                       .key = get->key,
+                                       .is_stale = flags->is_stale};
+    struct kv_response response;
+    enum cli_exit end = cli_caller_kv(caller, "get", &request, &response);
+    if (end == CLI_EXIT_OK)
+        end = print_get(get->invocation, &request, &response);
+    if (end == CLI_EXIT_NOT_FOUND || cli_caller_code(caller) == RPC_PERMISSION_DENIED)
+        suggest_ls(flags, caller, get->key);
+    return end;
+}
+
 enum cli_exit cli_run_get(const struct cli_invocation *invocation) {
     struct cli_argument key = {0};
     if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
         return CLI_EXIT_USAGE;
-    struct kv_request request = {
-        .operation = KV_GET,
-        .key = key.bytes,
-        .is_stale = invocation->flags->is_stale,
-    };
-    struct old_get old = {invocation, key.bytes};
-    enum cli_exit end = cli_reads_past(invocation->flags)
-                            ? cli_caller_run(invocation->flags, get_old, &old)
-                            : ask(invocation, &request, print_get);
+    struct get get = {invocation, key.bytes};
+    enum cli_exit end =
+        cli_caller_run(invocation->flags, cli_reads_past(invocation->flags) ? get_old : get_newest,
+                       &get);
     cli_argument_free(&key);
     return end;
 }
 
 /* ---- delete -------------------------------------------------------------------------------- */
 
+static void suggest_undo(const struct cli_flags *flags, struct bytes prefix, int64_t first_revision,
+                         int64_t last_revision) {
+    if (!cli_shows_hints(flags))
+        return;
+    (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
+    (void)fputs("to undo: ", stderr);
+    cli_print_key_command(stderr, "undo", prefix);
+    (void)fprintf(stderr, " -revisions %" PRId64, first_revision);
+    if (last_revision > first_revision)
+        (void)fprintf(stderr, "-%" PRId64, last_revision);
+    cli_print_connection_flags(stderr, flags);
+    (void)fputc('\n', stderr);
+}
+
 static enum cli_exit print_delete(const struct cli_invocation *invocation,
                                   const struct kv_request *request,
                                   const struct kv_response *response) {
-    (void)request;
     if (invocation->flags->is_json) {
         struct json json = cli_json_begin();
         json_bool(&json, "deleted", response->is_found);
@@ -274,6 +322,7 @@ static enum cli_exit print_delete(const struct cli_invocation *invocation,
         return no_such_key(invocation);
     if (!invocation->flags->is_json)
         printf("revision %" PRId64 "\n", response->revision);
+    suggest_undo(invocation->flags, request->key, response->revision, response->revision);
     return CLI_EXIT_OK;
 }
 
@@ -297,6 +346,7 @@ struct prefix_delete {
     struct bytes prefix;
     int64_t count;    /* deleted so far, */
     int64_t revision; /* the last time under this one */
+    int64_t first_revision;
 };
 
 static enum cli_exit delete_span(struct prefix_delete *delete, struct cli_caller *caller,
@@ -306,6 +356,8 @@ static enum cli_exit delete_span(struct prefix_delete *delete, struct cli_caller
     enum cli_exit end = run_op(delete->invocation, caller, delete->prefix, &op, &response);
     if (end != CLI_EXIT_OK)
         return end;
+    if (delete->count == 0)
+        delete->first_revision = response.revision;
     delete->count += response.result.results[0].count;
     delete->revision = response.revision;
     return CLI_EXIT_OK;
@@ -366,12 +418,16 @@ static enum cli_exit delete_prefix(void *context, struct cli_caller *caller) {
     if (end != CLI_EXIT_OK && cli_caller_code(caller) == RPC_INVALID_ARGUMENT)
         end = delete_in_parts(delete, caller, span);
     free(memory);
-    if (end == CLI_EXIT_OK)
-        return print_deleted(delete->invocation, delete->count, delete->revision);
-    if (delete->count == 0)
-        return end;
-    cli_error("delete: %" PRId64 " keys were deleted before that", delete->count);
-    return CLI_EXIT_UNKNOWN;
+    if (end == CLI_EXIT_OK) {
+        end = print_deleted(delete->invocation, delete->count, delete->revision);
+    } else if (delete->count > 0) {
+        cli_error("delete: %" PRId64 " keys were deleted before that", delete->count);
+        end = CLI_EXIT_UNKNOWN;
+    }
+    if (delete->count > 0)
+        suggest_undo(delete->invocation->flags, delete->prefix, delete->first_revision,
+                     delete->revision);
+    return end;
 }
 
 static enum cli_exit delete_keys(const struct cli_invocation *invocation, struct bytes prefix) {
