@@ -145,18 +145,15 @@ etcd_page() {
 
 # ---- All of them ---------------------------------------------------------------------------------
 
-# zsh loads it by name, at the first completion, which is then already waited for.
-zsh_completion() {
-    echo "#compdef phalanx"
-    echo "autoload -Uz bashcompinit && bashcompinit"
-    "$client" completion bash
-    echo "_bash_complete -o default -F _phalanx"
+# A script names the program as it was called, and the build's path must not be installed.
+completion() { # shell
+    (exec -a phalanx "$client" completion "$1")
 }
 
 mkdir -p "$folder"
 client_page >"$folder/phalanx.1"
 server_page >"$folder/phalanx-server.8"
 etcd_page >"$folder/phalanx-etcd.8"
-"$client" completion bash >"$folder/phalanx.bash"
-"$client" completion fish >"$folder/phalanx.fish"
-zsh_completion >"$folder/_phalanx"
+completion bash >"$folder/phalanx.bash"
+completion fish >"$folder/phalanx.fish"
+completion zsh >"$folder/_phalanx"

@@ -1,155 +1,91 @@
-/* completion: a script for each shell, made from the tables of commands and flags. */
+/* completion: a script for each shell. The scripts only pass the line to the program, and show what
+ * it offers (complete/complete.h). They never evaluate an offer. */
 #include "phalanx/commands.h"
+#include "phalanx/complete/complete.h"
 #include "phalanx/output/output.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-/* The first words of commands, each once: "snapshot save" gives "snapshot". */
-static void print_first_words(void) {
-    const char *last = "";
-    size_t last_len = 0;
-    for (const struct cli_command *c = cli_commands; c->name != NULL; c++) {
-        size_t len = strcspn(c->name, " ");
-        if (len != last_len || memcmp(c->name, last, len) != 0)
-            printf("%s%.*s", c == cli_commands ? "" : " ", (int)len, c->name);
-        last = c->name;
-        last_len = len;
-    }
-}
-
-static void print_flag_words(const struct cli_command *command) {
-    for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;
-         option++)
-        printf(" -%s", cli_flag_info(option->flag)->name);
-}
-
-/* ---- bash, and zsh by its bash mode -------------------------------------------------------- */
-
-static bool has_same_first_word(const struct cli_command *a, const struct cli_command *b) {
-    size_t len = strcspn(a->name, " ");
-    return b->name != NULL && strcspn(b->name, " ") == len && memcmp(a->name, b->name, len) == 0;
-}
-
-/* What may follow each command's first word: second words or choices, and flags. Commands that
- * share it follow each other, and share one arm: zsh has no ";;&" to fall through by. */
-static void print_bash_command(const struct cli_command *c) {
-    const char *second = strchr(c->name, ' ');
-    size_t len = strcspn(c->name, " ");
-    if (c == cli_commands || !has_same_first_word(c, c - 1))
-        printf("    %.*s) words+=\"", (int)len, c->name);
-    if (second != NULL)
-        printf("%s", second);
-    if (c->choices != NULL)
-        printf(" %s", c->choices);
-    print_flag_words(c);
-    if (!has_same_first_word(c, c + 1))
-        printf("\" ;;\n");
-}
-
-static void print_bash_values(void) {
-    for (unsigned i = 0; i < CLI_FLAG_COUNT; i++) {
-        const struct cli_flag_info *info = cli_flag_info((enum cli_flag)i);
-        if (info->choices != NULL)
-            printf("    -%s|--%s) words='%s' ;;\n", info->name, info->name, info->choices);
-    }
-}
-
-static void print_bash(void) {
-    printf("_phalanx() {\n"
-           "    local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD-1]}\n"
-           "    local command=${COMP_WORDS[1]} words=''\n"
-           "    COMPREPLY=()\n"
-           "    case $previous in\n");
-    print_bash_values();
-    printf("    -data-dir|--data-dir|save|inspect|restore) return ;;\n"
-           "    esac\n"
-           "    if [ -z \"$words\" ] && [ \"$COMP_CWORD\" -eq 1 ]; then\n"
-           "        words='");
-    print_first_words();
-    printf("'\n"
-           "    elif [ -z \"$words\" ]; then\n"
-           "    case $command in\n");
-    for (const struct cli_command *c = cli_commands; c->name != NULL; c++)
-        if (c->run != cli_run_help)
-            print_bash_command(c);
-    printf("    help) words='");
-    print_first_words();
-    printf("' ;;\n"
-           "    esac\n"
-           "    fi\n"
-           "    COMPREPLY=($(compgen -W \"$words\" -- \"$current\"))\n"
-           "}\n"
-           "complete -o default -F _phalanx phalanx\n");
-}
-
-static void print_zsh(void) {
-    printf("autoload -Uz compinit bashcompinit && compinit && bashcompinit\n");
-    print_bash();
-}
-
-/* ---- fish ---------------------------------------------------------------------------------- */
-
-/* In single quotes, in which fish knows \' and \\. */
-static void print_fish_text(const char *text) {
-    printf(" -d '");
-    for (; *text != '\0'; text++) {
-        if (*text == '\'' || *text == '\\')
-            putchar('\\');
-        putchar(*text);
-    }
-    putchar('\'');
-}
-
-static void print_fish_flags(const char *seen, const struct cli_command *command) {
-    for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;
-         option++) {
-        const struct cli_flag_info *info = cli_flag_info(option->flag);
-        printf("complete -c phalanx -n '__fish_seen_subcommand_from %s' -o %s", seen, info->name);
-        print_fish_text(cli_option_help(option));
-        if (info->argument != NULL)
-            printf(" -r");
-        if (info->choices != NULL)
-            printf(" -f -a '%s'", info->choices);
-        putchar('\n');
-    }
-}
-
-static void print_fish_command(const struct cli_command *c) {
-    const char *second = strchr(c->name, ' ');
-    if (second == NULL) {
-        printf("complete -c phalanx -f -n __fish_use_subcommand -a %s", c->name);
-        print_fish_text(c->summary);
-        putchar('\n');
-        if (c->choices != NULL)
-            printf("complete -c phalanx -f -n '__fish_seen_subcommand_from %s' -a '%s'\n", c->name,
-                   c->choices);
-        print_fish_flags(c->name, c);
-        return;
-    }
-    int len = (int)strcspn(c->name, " ");
-    printf("complete -c phalanx -f -n __fish_use_subcommand -a %.*s\n", len, c->name);
-    printf("complete -c phalanx -n '__fish_seen_subcommand_from %.*s' -a %s", len, c->name,
-           second + 1);
-    print_fish_text(c->summary);
-    putchar('\n');
-    print_fish_flags(second + 1, c);
-}
-
-static void print_fish(void) {
-    for (const struct cli_command *c = cli_commands; c->name != NULL; c++)
-        print_fish_command(c);
-}
+/* Each script has two parts. Between them stands the program to ask if the line's first word is
+ * none, as with an alias. */
+static const struct {
+    const char *name;
+    const char *before;
+    const char *after;
+} shells[] = {
+    {"bash",
+     "_phalanx() {\n"
+     "    local program=${COMP_WORDS[0]/#\\~/$HOME} line=${COMP_WORDS[*]:0:COMP_CWORD+1} lines\n"
+     "    [[ -z ${COMP_LINE-} ]] || line=${COMP_LINE:0:COMP_POINT}\n"
+     "    type -P -- \"$program\" >/dev/null || printf -v program %s",
+     "\n"
+     "    mapfile -t lines < <(command \"$program\" " CLI_COMPLETE_WORD " bash \"$line\" \\\n"
+     "        \"${2-${COMP_WORDS[COMP_CWORD]}}\" \"${COMP_TYPE-}\" 2>/dev/null)\n"
+     "    COMPREPLY=(\"${lines[@]:1}\")\n"
+     "    case ${lines[0]-} in\n"
+     "    files) compopt -o default 2>/dev/null ;;\n"
+     "    folders) compopt -o nospace 2>/dev/null ;;\n"
+     "    esac\n"
+     "    return 0\n"
+     "}\n"
+     "complete -F _phalanx phalanx\n"},
+    {"zsh",
+     "#compdef phalanx\n"
+     "_phalanx() {\n"
+     "    local program=${words[1]/#\\~/$HOME} offer label\n"
+     "    local -a reply folders folder_labels others other_labels\n"
+     "    whence -p -- \"$program\" >/dev/null || printf -v program %s",
+     "\n"
+     "    reply=(\"${(@0)\"$(command \"$program\" " CLI_COMPLETE_WORD " zsh \\\n"
+     "        \"${words[1,CURRENT-1]} $QIPREFIX$PREFIX\" 2>/dev/null)\"}\")\n"
+     "    if [[ $reply[1] == files ]]; then\n"
+     "        compset -P 1 '-*='\n"
+     "        _files\n"
+     "        return\n"
+     "    fi\n"
+     "    for offer label in \"${(@)reply[2,-2]}\"; do\n"
+     "        if [[ $offer == */ ]]; then\n"
+     "            folders+=(\"$offer\") folder_labels+=(\"$label\")\n"
+     "        else\n"
+     "            others+=(\"$offer\") other_labels+=(\"$label\")\n"
+     "        fi\n"
+     "    done\n"
+     "    compadd -S '' -d folder_labels -a folders\n"
+     "    compadd -d other_labels -a others\n"
+     "    (( compstate[nmatches] ))\n"
+     "}\n"
+     "if [[ ${funcstack[1]-} == _phalanx ]]; then # loaded from fpath, at the first Tab\n"
+     "    _phalanx \"$@\"\n"
+     "else\n"
+     "    (( $+functions[compdef] )) || { autoload -Uz compinit && compinit }\n"
+     "    compdef _phalanx phalanx\n"
+     "fi\n"},
+    {"fish",
+     "function __phalanx_offers_words\n"
+     "    set -l words (commandline --current-process --cut-at-cursor --tokenize)\n"
+     "    set -l current (commandline --current-token --cut-at-cursor | string unescape)\n"
+     "    set -l program (string replace --regex '^~' -- $HOME $words[1])\n"
+     "    command --query -- $program; or set program",
+     "\n"
+     "    set -g __phalanx_reply (command $program " CLI_COMPLETE_WORD
+     " fish $words \"$current\" 2>/dev/null | string split0)\n"
+     "    test \"$__phalanx_reply[1]\" != files\n"
+     "end\n"
+     "complete -c phalanx -e\n"
+     "complete -c phalanx -f -n __phalanx_offers_words -a '$__phalanx_reply[2..]'\n"},
+};
 
 enum cli_exit cli_run_completion(const struct cli_invocation *invocation) {
-    static const struct {
-        const char *name;
-        void (*print)(void);
-    } shells[] = {{"bash", print_bash}, {"zsh", print_zsh}, {"fish", print_fish}};
+    /* A relative path would name another file after a change of directory. */
+    const char *program = program_invocation_name[0] == '/' ? program_invocation_name : "phalanx";
     for (size_t i = 0; i < sizeof shells / sizeof shells[0]; i++) {
         if (strcmp(invocation->arguments[0], shells[i].name) != 0)
             continue;
-        shells[i].print();
+        fputs(shells[i].before, stdout);
+        cli_print_shell_word(stdout, bytes_of_text(program));
+        fputs(shells[i].after, stdout);
         return CLI_EXIT_OK;
     }
     return CLI_USAGE("completion: %s: must be bash, zsh or fish", invocation->arguments[0]);

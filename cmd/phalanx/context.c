@@ -310,20 +310,29 @@ enum cli_exit cli_run_context_use(const struct cli_invocation *invocation) {
     return CLI_EXIT_OK;
 }
 
-enum cli_exit cli_run_context_list(const struct cli_invocation *invocation) {
-    char path[PATH_MAX], target[PATH_MAX];
-    const char *current = effective_name(invocation->flags, target);
+bool cli_context_each(void (*visit)(void *context, const char *name), void *context) {
+    char path[PATH_MAX];
     struct dirent **entries = NULL;
     int count = scandir(path_of(FOLDER, "", path), &entries, NULL, alphasort);
-    if (count < 0 && errno != ENOENT)
-        return fail("list", path);
+    if (count < 0)
+        return errno == ENOENT;
     for (int i = 0; i < count; i++) {
-        const char *name = entries[i]->d_name;
-        if (name[0] != '.')
-            printf("%c %s\n", strcmp(name, current) == 0 ? '*' : ' ', name);
+        if (entries[i]->d_name[0] != '.')
+            visit(context, entries[i]->d_name);
         free(entries[i]);
     }
     free((void *)entries);
+    return true;
+}
+
+static void print_name(void *current, const char *name) {
+    printf("%c %s\n", strcmp(name, current) == 0 ? '*' : ' ', name);
+}
+
+enum cli_exit cli_run_context_list(const struct cli_invocation *invocation) {
+    char path[PATH_MAX], target[PATH_MAX];
+    if (!cli_context_each(print_name, (void *)effective_name(invocation->flags, target)))
+        return fail("list", path_of(FOLDER, "", path));
     if (*current_name(target))
         warn_if_overridden(invocation->flags);
     return CLI_EXIT_OK;

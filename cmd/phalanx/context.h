@@ -15,6 +15,9 @@
  * Returns false, and prints the reason to stderr, if the context cannot be read. */
 MUST_USE bool cli_context_apply(struct cli_flags *flags);
 
+/* Calls `visit` with the name of each saved context, in order. False: errno says why not. */
+bool cli_context_each(void (*visit)(void *context, const char *name), void *context);
+
 /* The NAME:PASSWORD that the context's file has now, if `user` is the very string that
  * cli_context_apply() has put into the flags. Otherwise, or if the file has none, NULL. The caller
  * frees the result. Any thread may call this. */

@@ -1,6 +1,7 @@
 /* Runs a command line: checks it against the table of commands, and calls the command. */
 #include "phalanx/client/login.h"
 #include "phalanx/commands.h"
+#include "phalanx/complete/complete.h"
 #include "phalanx/context.h"
 #include "phalanx/import/export.h"
 #include "phalanx/output/output.h"
@@ -97,6 +98,8 @@ static enum cli_exit run_words(struct cli_flags *flags, const char *const *words
 }
 
 enum cli_exit cli_run(size_t count, const char *const *words) {
+    if (count > 0 && strcmp(words[0], CLI_COMPLETE_WORD) == 0)
+        return cli_complete(count - 1, words + 1);
     const char **arguments = calloc(count + 1, sizeof *arguments);
     CHECK(arguments != NULL);
     struct cli_flags flags;

@@ -1,5 +1,8 @@
-/* Any bytes as what a user gives the CLI: arguments, one per line; a transaction; encoded bytes. */
+/* Any bytes as what a user gives the CLI: arguments, one per line; a transaction; encoded bytes;
+ * edited JSON; a line to complete. */
 #include "fuzz/input.h"
+#include "phalanx/complete/shell_line.h"
+#include "phalanx/edit/json_syntax.h"
 #include "phalanx/flags.h"
 #include "phalanx/keys/txn_parser.h"
 #include "phalanx/output/output.h"
@@ -54,6 +57,25 @@ static void read_escaped(struct bytes input) {
     free(text);
 }
 
+/* A word that completion has quoted reads back as it was. */
+static void read_shell_line(struct bytes input) {
+    char *word = fuzz_text(input.data, input.len), *text = NULL;
+    size_t len = 0;
+    struct cli_shell_line line;
+    cli_shell_line_split(&line, word);
+    CHECK(line.count >= 1);
+    cli_shell_line_close(&line);
+    FILE *out = open_memstream(&text, &len);
+    CHECK(out != NULL);
+    cli_shell_line_print_rest(out, &(struct cli_shell_line){0}, "", bytes_of_text(word));
+    CHECK(fclose(out) == 0);
+    cli_shell_line_split(&line, text);
+    CHECK(line.count == 1 && strcmp(line.words[0], word) == 0);
+    cli_shell_line_close(&line);
+    free(text);
+    free(word);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     const struct bytes input = bytes_of(data, len);
     read_arguments(data, len);
@@ -62,5 +84,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     read_encoded(input, CLI_HEX);
     read_encoded(input, CLI_BASE64);
     read_escaped(input);
+    read_shell_line(input);
+    size_t line = 0;
+    CHECK(cli_json_is_valid(input, &line) || !cli_json_is_document(input));
     return 0;
 }
