@@ -178,7 +178,7 @@ def knows_what_others_call_it(story):
     """Who comes from Redis, etcd or Consul, and who mistypes, is told the right word."""
     sh = Shell("127.0.0.1:1")
     for words, meant in ((("set", "k", "v"), "put"), (("rm", "k"), "delete"),
-                         (("ls",), "scan"), (("kv", "get", "k"), "get"), (("gte", "k"), "get"),
+                         (("keys",), "ls"), (("kv", "get", "k"), "get"), (("gte", "k"), "get"),
                          (("snapshto", "save", "f"), "snapshot save")):
         sh.fails(USAGE, *words, says=[f"did you mean `phalanx {meant}`?"])
     for flag, meant in (("--host=a:1", "-addr"), ("-format", "-o"), ("-timeuot", "-timeout")):
@@ -451,7 +451,7 @@ def completes_in_bash(story):
 def completion_scripts_parse_in_their_shells(story):
     for shell in ("bash", "zsh", "fish"):
         script = subprocess.run([CLI, "completion", shell], capture_output=True, check=True).stdout
-        expect(b"snapshot" in script and b"prev-revision" in script, shell)
+        expect(b"__complete " + shell.encode() in script, shell)
         done = subprocess.run([require(shell), "-n"], input=script, capture_output=True, check=False)
         expect(done.returncode == 0, shell, done.stderr)
 
