@@ -67,6 +67,13 @@ def the_rows_that_depend_on_grpc_test_the_shipped_build(_):
         expect(tests and all("dist/tested/bin/phalanx-server" in line for line in tests), target, tests)
 
 
+@test
+def the_memory_cases_also_run_on_the_distribution_build(_):
+    """Its gRPC has no overload protection, so only there do the floods need the memory guard."""
+    expect("threads" in {target for _, target in rows().values()})
+    expect("GRPC_THREADS=4 test/schedule/memory.sh" in commands_of("threads"))
+
+
 def copy_into(folder, *paths):
     for path in paths:
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
