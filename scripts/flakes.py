@@ -152,7 +152,8 @@ def main() -> int:
     tests = all_tests()
     selection = select_named(tests, options.tests) if options.tests else select_changed(tests, options.since)
     if not selection:
-        print("flakes: no case has changed. After a change to a helper, select its cases with TESTS=")
+        print("flakes: no case of `make test-all` has changed. After a change to a helper, select its cases with "
+              "TESTS=. Memory cases run only in `make memory`")
         return 0
     for test, cases in selection.items():
         print(*(f"  {unit}" for unit in units_of(test, cases)), sep="\n", flush=True)

@@ -169,7 +169,8 @@ def moves_helpers_and_memory_cases_select_and_build_nothing(story):
     checkout.git("mv", "test/integration/b_test.py", "test/integration/renamed_test.py")
     checkout.git("mv", "test/unit/kv", "test/unit/store")
     checkout.expect_to_run("")
-    expect("no case has changed" in checkout.output and not checkout.built, checkout.output, checkout.built)
+    expect("no case of `make test-all` has changed" in checkout.output, checkout.output)
+    expect("`make memory`" in checkout.output and not checkout.built, checkout.output, checkout.built)
 
 
 @test
