@@ -126,8 +126,8 @@ def the_stop_signal_of_an_image_ends_a_job_or_a_waiter(story):
 def a_resized_terminal_ends_neither_a_waiter_nor_background_work(story):
     sh = Shell(story.server().start().address)
     job = ("--", "sh", "-c", "(read line </dev/tty; echo finished) &")
-    holder = Container(story, sh.address, "lock", "held", "-ttl", "1h", *job, has_tty=True)
-    holder.enter("", "waiting for the processes")
+    holder = Container(story, sh.address, "lock", "held", "-ttl", "30s", *job, has_tty=True)
+    holder.enter("", "waiting for the processes")  # by the next renewal
     waiter = Container(story, sh.address, "lock", "held", "-ttl", "1h", "--", "true", has_tty=True)
     waiter.enter("", "waiting")
     for container in (holder, waiter):
