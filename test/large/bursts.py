@@ -20,7 +20,8 @@ os.environ.setdefault("PHALANX_ROUNDS", "1")  # no time limit
 from confinement import confine
 from support import bulk, expect, main, test
 from support.bystander import Bystander
-from support.story import ROOT, allow_files, patient
+from support.go import etcd_burst
+from support.story import allow_files, patient
 from support.tls import Authority
 
 MB = 1_000_000
@@ -64,15 +65,6 @@ BURSTS = (
 )
 
 
-@functools.cache
-def program():
-    go = subprocess.check_output([ROOT / "test/foreign/tools.sh", "go"], text=True).strip()
-    path = ROOT / "build/etcd_burst"
-    subprocess.run([f"{go}/go", "-C", ROOT / "test/bench/kubernetes", "build", "-buildvcs=false", "-o", path,
-                    "./etcd_burst"], check=True)
-    return path
-
-
 def first_put_s(node):
     client, began = node.client(), time.monotonic()
     bulk.call(client, "Put", key=b"newcomer")
@@ -83,7 +75,7 @@ def first_put_s(node):
 def run(story, burst, memory_mb, threads, way):
     allow_files(16384)
     certificate = Authority(story.directory, "ca").issue("node", "IP:127.0.0.1") if way == "tls" else None
-    command = [program(), f"-ca={certificate.ca if certificate else ''}"]
+    command = [etcd_burst(), f"-ca={certificate.ca if certificate else ''}"]
     place = confine(story, 3 if way == "follower" else 1, memory_mb, certificate=certificate, GRPC_THREADS=threads)
     node = place.node("follower" if way == "follower" else "leader")
 

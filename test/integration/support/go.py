@@ -1,4 +1,4 @@
-"""The environment in which `make test-all` builds Go programs."""
+"""Builds the Go programs of the tests."""
 
 import functools
 import os
@@ -17,3 +17,12 @@ def go_environment():
         raise Skip(f"a current Go cannot be downloaded: {found.stderr[-300:]}")
     return {**os.environ, "PATH": f"{found.stdout.strip()}:{os.environ['PATH']}", "CGO_ENABLED": "0", "GOGC": "400",
             "GOFLAGS": "-ldflags=-s '-gcflags=all=-N -l -dwarf=false'"}
+
+
+@functools.cache
+def etcd_burst():
+    """The path of the load generator on etcd's Go client. It is optimized, as it must outrun a server."""
+    path = ROOT / "build/etcd_burst"
+    subprocess.run(["go", "-C", ROOT / "test/bench/kubernetes", "build", "-buildvcs=false", "-o", path, "./etcd_burst"],
+                   env={**os.environ, "PATH": go_environment()["PATH"]}, check=True)
+    return path

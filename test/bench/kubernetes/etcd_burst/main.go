@@ -32,7 +32,7 @@ const (
 var (
 	endpoint    = flag.String("endpoint", "", "HOST:PORT")
 	caFile      = flag.String("ca", "", "use TLS, and trust the CA in this file")
-	operation   = flag.String("op", "put", "put, list, or swap or delete, which return the old value")
+	operation   = flag.String("op", "put", "put, get (not as JSON), list, or swap or delete, which return the old value")
 	usesJSON    = flag.Bool("json", false, "use the JSON gateway, with a connection for each client")
 	requests    = flag.Int("requests", 1, "requests in all; each write has its own key")
 	clients     = flag.Int("clients", 0, "requests in flight; 0: all")
@@ -41,6 +41,8 @@ var (
 	isWarm      = flag.Bool("warm", false, "each gRPC connection makes a small put first")
 	mbit        = flag.Float64("mbit", 0, "bandwidth of each connection in Mbit/s; 0: unlimited")
 	roundTrip   = flag.Duration("rtt", 0, "round-trip time of each connection")
+	rate        = flag.Float64("rate", 0, "start this many requests per second, however many are in flight")
+	callTimeout = flag.Duration("timeout", timeout, "timeout of each request")
 )
 
 // A sender makes one request, and returns the size of the values in the response.
@@ -76,6 +78,8 @@ func grpcSender(value string) sender {
 		switch *operation {
 		case "put":
 			op = v3.OpPut(key, value)
+		case "get":
+			op = v3.OpGet(key)
 		case "swap":
 			op = v3.OpPut(key, value, v3.WithPrevKV())
 		case "delete":
@@ -162,12 +166,24 @@ func main() {
 	var begun atomic.Int64
 	var group sync.WaitGroup
 	began := time.Now()
-	for i := range *clients {
-		group.Go(func() {
-			for number := int(begun.Add(1)); number <= *requests; number = int(begun.Add(1)) {
-				results[number-1] = outcome(senders[i%len(senders)](ctx, fmt.Sprint(prefix, number)))
-			}
-		})
+	send := func(client, number int) {
+		ctx, cancel := context.WithTimeout(ctx, *callTimeout)
+		defer cancel()
+		results[number-1] = outcome(senders[client%len(senders)](ctx, fmt.Sprint(prefix, number)))
+	}
+	if *rate > 0 {
+		for i := range *requests {
+			time.Sleep(time.Until(began.Add(time.Duration(float64(i) / *rate * float64(time.Second)))))
+			group.Go(func() { send(i, i+1) })
+		}
+	} else {
+		for i := range *clients {
+			group.Go(func() {
+				for number := int(begun.Add(1)); number <= *requests; number = int(begun.Add(1)) {
+					send(i, number)
+				}
+			})
+		}
 	}
 	group.Wait()
 	outcomes := map[string]int{}
