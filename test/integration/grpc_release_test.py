@@ -16,6 +16,8 @@ from support.server import with_fault
 from support.story import IS_INSTRUMENTED, patient, wait_until
 from support.tls import Authority
 
+REFUSED_STREAM = (7).to_bytes(4, "big")
+
 
 @test
 def a_cluster_with_tls_serves_on_the_default_io_code(story):
@@ -85,37 +87,60 @@ def read_frame(frames):
     return head[3], head[4], frames.read(int.from_bytes(head[:3], "big"))
 
 
+def connect(story, server):
+    """Returns the socket, its frames and the server's limit on concurrent streams."""
+    max_concurrent_streams = 3
+    host, port = server.address.split(":")
+    connection = socket.create_connection((host, int(port)), patient(60))
+    frames = connection.makefile("rb")
+    story.at_end(lambda: (frames.close(), connection.close()))
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    connection.sendall(http2.HELLO + http2.frame(http2.WINDOW_UPDATE, payload=(1 << 30).to_bytes(4, "big")))
+    settings = dict(struct.iter_unpack(">HI", read_frame(frames)[2]))
+    connection.sendall(http2.frame(http2.SETTINGS, http2.ACK))
+    return connection, frames, settings[max_concurrent_streams]
+
+
+def acknowledge(connection, kind, flags, payload):
+    if kind in (http2.PING, http2.SETTINGS) and not flags & http2.ACK:
+        connection.sendall(http2.frame(kind, http2.ACK, payload=payload * (kind == http2.PING)))
+
+
+def put_frames(stream):
+    return (http2.frame(http2.HEADERS, http2.END_HEADERS, stream, http2.request_headers(b"/etcdserverpb.KV/Put")) +
+            http2.frame(http2.DATA, http2.END_STREAM, stream, http2.message(etcd_kv.PutRequest(key=b"burst"))))
+
+
 @test
-def a_burst_that_keeps_to_the_stream_limit_is_not_refused(story):
+def a_burst_at_the_stream_limit_gets_only_retryable_errors(story):
     """As Go's client does, it opens the next stream as soon as one has ended."""
-    total, max_concurrent_streams = 4000 if IS_INSTRUMENTED else 20_000, 3
-    host, port = story.server(MEMORY_MB=2048, **STEADY).start().address.split(":")
-    headers = http2.request_headers(b"/etcdserverpb.KV/Put")
-    body = http2.message(etcd_kv.PutRequest(key=b"burst"))
+    total = 4000 if IS_INSTRUMENTED else 20_000
+    server = story.server(MEMORY_MB=2048, **STEADY).start()
+    connection, frames, limit = connect(story, server)
+    expect(limit < total, limit)
     streams = iter(range(1, 2 * total, 2))
 
-    def calls(count):
-        return b"".join(http2.frame(http2.HEADERS, http2.END_HEADERS, stream, headers) +
-                        http2.frame(http2.DATA, http2.END_STREAM, stream, body)
-                        for stream in itertools.islice(streams, count))
+    def call(count):
+        connection.sendall(b"".join(map(put_frames, itertools.islice(streams, count))))
 
-    with socket.create_connection((host, int(port)), patient(60)) as connection, connection.makefile("rb") as frames:
-        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        connection.sendall(http2.HELLO + http2.frame(http2.WINDOW_UPDATE, payload=(1 << 30).to_bytes(4, "big")))
-        limit = dict(struct.iter_unpack(">HI", read_frame(frames)[2]))[max_concurrent_streams]
-        expect(limit < total, limit)
-        connection.sendall(http2.frame(http2.SETTINGS, http2.ACK) + calls(limit))
-        responses = ended = 0
-        while ended < total:
-            kind, flags, payload = read_frame(frames)
-            expect(kind not in (http2.RST_STREAM, http2.GOAWAY), "frame", kind, payload, "after", ended, "calls")
-            responses += kind == http2.DATA
-            if kind == http2.HEADERS and flags & http2.END_STREAM:
-                ended += 1
-                connection.sendall(calls(1))
-            elif kind in (http2.PING, http2.SETTINGS) and not flags & http2.ACK:
-                connection.sendall(http2.frame(kind, http2.ACK, payload=payload * (kind == http2.PING)))
-    expect(responses == total, "only", responses, "puts succeeded")
+    call(limit)
+    responses = ended = refused = 0
+    while ended + refused < total:
+        kind, flags, payload = read_frame(frames)
+        expect(kind != http2.GOAWAY, payload, "after", ended, "calls")
+        responses += kind == http2.DATA
+        if kind == http2.RST_STREAM:
+            expect(payload == REFUSED_STREAM, "reset with", payload, "after", ended, "calls")
+            refused += 1
+            call(1)
+        elif kind == http2.HEADERS and flags & http2.END_STREAM:
+            ended += 1
+            call(1)
+        acknowledge(connection, kind, flags, payload)
+    story.say(f"{refused} of {total} calls were refused")
+    expect(responses == ended >= limit, "only", responses, "of", ended, "accepted puts succeeded")
+    applied = bulk.call(server.client(), "Range", key=b"burst").kvs[0].version
+    expect(applied == responses, applied, "puts were applied, and", responses, "acknowledged")
 
 
 if __name__ == "__main__":

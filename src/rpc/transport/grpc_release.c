@@ -1,5 +1,7 @@
 #include "rpc/transport/grpc_release.h"
 
+#include "base/bounds.h"
+#include "base/bytes.h"
 #include "base/check.h"
 #include "os/logger.h"
 
@@ -7,6 +9,8 @@
 #include <grpc/grpc.h>
 #include <grpc/support/log.h>
 #include <sched.h>
+#include <stdatomic.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -107,17 +111,26 @@ void rpc__grpc_stop_deadline_timer(grpc_call *call) {
     rpc__grpc_reset_deadline(call);
 }
 
-size_t rpc__grpc_server_args(grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]) {
+/* The core cancels calls once too many wait for the server to accept them. Its default of 1,000 is
+ * less than an ordinary burst. But admission does not see these calls yet, and each takes some
+ * 15 KB, so they may fill only about half of the memory. */
+#define MEMORY_BYTES_PER_PENDING_CALL (32 * KIB)
+#define PENDING_CALLS_MIN 4096
+
+static grpc_arg pending_calls_arg(const char *key, size_t count_max, size_t memory_bytes) {
+    size_t count = least(memory_bytes / MEMORY_BYTES_PER_PENDING_CALL, count_max);
+    return rpc__integer_arg(key, count > PENDING_CALLS_MIN ? (int)count : PENDING_CALLS_MIN);
+}
+
+size_t rpc__grpc_server_args(size_t memory_bytes,
+                             grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]) {
     /* Filters are costly here. The server accepts no compression, and checks sizes itself. */
     ret_args[0] = rpc__integer_arg(GRPC_ARG_MINIMAL_STACK, 1);
     /* After 32 requests, the rest of a read would move to a thread pool. */
     ret_args[1] = rpc__integer_arg("grpc.http2.max_requests_per_read", 512);
-    /* The server awaits one call at a time, and a burst of 1,000 would get some cancelled. */
-    ret_args[2] = rpc__integer_arg("grpc.server.max_pending_requests", 16384);
-    ret_args[3] = rpc__integer_arg("grpc.server.max_pending_requests_hard_limit", 32768);
-    /* The core would also count the calls that have ended but are not yet freed, and reset the
-     * streams of a client that keeps to MAX_CONCURRENT_STREAMS. The memory guard bounds those. */
-    ret_args[4] = rpc__integer_arg("grpc.http.overload_protection", 0);
+    ret_args[2] = pending_calls_arg("grpc.server.max_pending_requests", 16384, memory_bytes);
+    ret_args[3] =
+        pending_calls_arg("grpc.server.max_pending_requests_hard_limit", 32768, memory_bytes);
     return RPC__GRPC_SERVER_ARGS_MAX;
 }
 
@@ -127,8 +140,9 @@ void rpc__grpc_stop_deadline_timer(grpc_call *call) {
     (void)call;
 }
 
-size_t rpc__grpc_server_args(grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]) {
-    (void)ret_args;
+size_t rpc__grpc_server_args(size_t memory_bytes,
+                             grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]) {
+    (void)memory_bytes, (void)ret_args;
     return 0;
 }
 

@@ -45,7 +45,8 @@ static inline grpc_arg rpc__integer_arg(const char *key, int value) {
 void rpc__grpc_stop_deadline_timer(grpc_call *call);
 
 /* Server settings that only this release needs. Returns their count. */
-#define RPC__GRPC_SERVER_ARGS_MAX 5
-size_t rpc__grpc_server_args(grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]);
+#define RPC__GRPC_SERVER_ARGS_MAX 4
+size_t rpc__grpc_server_args(size_t memory_bytes,
+                             grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]);
 
 #endif

@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""etcd's Go client does not exhaust the memory of a small machine, such as Fly.io's default one.
+
+These cases need the release build: Debian's gRPC has no overload protection."""
+import contextlib
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "large"))
+
+from cgroup import CpuCgroup
+from support import NotApplicable, bulk, expect, main, memory_test
+from support.go import etcd_burst
+from support.neighborhood import Neighborhood
+from support.story import IS_INSTRUMENTED
+
+MEMORY_MB = 460
+CORES = 1 / 8
+SECONDS = 20
+QUIET_RATE = 20
+
+
+def outcomes_of(story, *loads, memory_mb=MEMORY_MB):
+    """Runs the loads at once against a fresh node. Returns their outcomes, and the node's peak in MB."""
+    if IS_INSTRUMENTED:
+        raise NotApplicable("sanitizers need more memory and CPU time")
+    program = etcd_burst()
+    group = CpuCgroup(f"small-{story.random.getrandbits(32)}", memory_mb * bulk.MIB, weight=10)
+    story.at_end(group.remove)
+    place = Neighborhood(story, 1, memory_mb, [group])
+    group.throttle(CORES)
+    with place.watched(), contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(subprocess.Popen([program, f"-endpoint={place.leader.address}", *load.split()],
+                                                        stdout=subprocess.PIPE)) for load in loads]
+        outcomes = [json.load(client.stdout)["outcomes"] for client in clients]
+        story.say(f"{loads[0]}: {place.peak_mb:.0f} MB at most; {outcomes}")
+    return outcomes, place.peak_mb
+
+
+def gets(rate, timeout):
+    return f"-op=get -rate={rate} -requests={rate * SECONDS} -timeout={timeout}"
+
+
+def overload(story, load):
+    """Returns the node's peak in MB."""
+    (impatient, quiet), peak_mb = outcomes_of(story, load, gets(QUIET_RATE, "5s"))
+    if set(impatient) == {"ok"}:
+        raise NotApplicable("this machine is so fast that the node served every call")
+    expect(quiet == {"ok": QUIET_RATE * SECONDS}, "the quiet client got", quiet)
+    return peak_mb
+
+
+@memory_test
+def calls_that_expire_at_once_do_not_pile_up(story):
+    expect(overload(story, gets(5000, "100ms")) < MEMORY_MB / 3)
+
+
+@memory_test
+def calls_that_expire_after_a_second_do_not_pile_up(story):
+    expect(overload(story, gets(8000, "1s")) < MEMORY_MB / 3)
+
+
+@memory_test
+def expired_calls_of_many_connections_do_not_pile_up(story):
+    """Each connection keeps to its stream limit, so only the limit on pending calls bounds their sum."""
+    (outcomes,), _ = outcomes_of(story, gets(8000, "1s") + " -connections=64", memory_mb=256)
+    expect("ok" in outcomes, outcomes)
+
+
+@memory_test
+def many_uploading_connections_fit_despite_their_windows(story):
+    for connections in (40, 150):
+        (outcomes,), _ = outcomes_of(story, f"-requests=1500 -connections={connections} -bytes=200000")
+        expect("ok" in outcomes and set(outcomes) <= {"ok", "etcdserver: too many requests"}, outcomes)
+
+
+if __name__ == "__main__":
+    main()
