@@ -26,7 +26,8 @@ def measure(programs, results):
     if not programs.has_etcd():
         print("bench: the part distant needs etcd in PATH")
         return
-    print("bench: goal: on the release build, a distant client gets 1.0 of etcd's throughput from 4096 MB on")
+    print("bench: goal: on the release build, a distant client gets 0.9 of etcd's throughput with 512 MB, "
+          "and 1.0 with 4096 MB")
     program = go_client.build(programs, "etcd_burst")
     table = Table("puts in flight at 200 ms", "etcd (puts/s)", *(f"ratio with {mb} MB" for mb in MEMORY_MB))
     with contextlib.ExitStack() as stack:

@@ -143,5 +143,20 @@ def a_burst_at_the_stream_limit_gets_only_retryable_errors(story):
     expect(applied == responses, applied, "puts were applied, and", responses, "acknowledged")
 
 
+@test
+def the_window_of_a_connection_has_a_floor_that_shrinks_with_the_memory(story):
+    """A distant client can send one window per round trip."""
+    for memory_mb, wanted_bytes in ((128, bulk.MIB // 2), (512, 2 * bulk.MIB), (2048, 2 * bulk.MIB)):
+        server = story.server(MEMORY_MB=memory_mb, **STEADY).start()
+        connection, frames, _ = connect(story, server)
+        connection.sendall(http2.frame(http2.PING, payload=bytes(8)))
+        window_bytes, kind, flags = 65535, None, 0
+        while not (kind == http2.PING and flags & http2.ACK):
+            kind, flags, payload = read_frame(frames)
+            window_bytes += int.from_bytes(payload, "big") * (kind == http2.WINDOW_UPDATE)
+        expect(window_bytes == wanted_bytes, "a window of", window_bytes, "bytes with", memory_mb, "MB")
+        server.kill()
+
+
 if __name__ == "__main__":
     main()

@@ -38,6 +38,30 @@ void rpc__grpc_close(void) {
     engine_holder = NULL;
 }
 
+/* The core makes a connection's window as small as that of one call, and no setting separates them.
+ * This wraps TransportFlowControl::target_window(). A release that renames the function never calls
+ * the wrapper, and keeps its small windows. */
+#define TARGET_WINDOW "_ZNK9grpc_core6chttp220TransportFlowControl13target_windowEv"
+static int64_t (*target_window)(const void *flow_control);
+static _Atomic int64_t connection_window_bytes_min;
+
+__attribute__((constructor)) static void find_target_window(void) {
+    void *symbol = dlsym(RTLD_NEXT, TARGET_WINDOW);
+    memcpy(&target_window, &symbol, sizeof target_window);
+}
+
+int64_t rpc__grpc_target_window(const void *flow_control) __asm__(TARGET_WINDOW);
+
+int64_t rpc__grpc_target_window(const void *flow_control) {
+    int64_t bytes = target_window(flow_control);
+    int64_t bytes_min = connection_window_bytes_min;
+    return bytes > bytes_min ? bytes : bytes_min;
+}
+
+void rpc__grpc_set_connection_window_min(size_t bytes) {
+    connection_window_bytes_min = (int64_t)bytes;
+}
+
 #if PHALANX_GRPC_MINOR >= 83
 
 /* These select the older I/O code, which reads on the threads that serve the calls. */
