@@ -194,28 +194,29 @@ def keeps_the_text_through_an_outage_and_signals(story):
     server = story.server().start()
     sh, opened = Editor(story, server.address), story.directory / "opened"
 
-    def open_terminal(script):
+    def open_terminal(script, command="sh editor"):
         opened.unlink(missing_ok=True)
-        terminal = Terminal(story, CLI, "edit", "k", "-addr", sh.address, "-timeout", "5m",
-                            EDITOR=f"exec sh -c '{script}' sh")
+        (story.directory / "editor").write_text(script)
+        terminal = Terminal(story, CLI, "edit", "k", "-addr", sh.address, "-timeout", "5m", EDITOR=command)
         terminal.wait_until(opened.exists, "the editor")
         return terminal
 
     for interrupt in lambda t: t.type("\x03"), lambda t: os.kill(t.process.pid, signal.SIGTERM):
-        terminal = open_terminal(PAUSE)
+        terminal = open_terminal(f'trap "echo closed; exit 1" INT TERM; {PAUSE}')
         interrupt(terminal)
         status, shown = terminal.finish()
-        expect(status == ERROR and kept(shown).read_text() == "mine\n", status, shown)
+        expect(status == ERROR and "closed" in shown and kept(shown).read_text() == "mine\n", status, shown)
     terminal = open_terminal(PAUSE)
     terminal.hang_up()
     expect(terminal.finish()[0] == ERROR and [path.read_text() for path in sh.tmp.glob("*/k")] == ["mine\n"] * 3)
     sh.fails(NOT_FOUND, "get", "k")
 
-    terminal = open_terminal(f'trap "exit 0" INT; {PAUSE}')
-    terminal.type("\x03")
-    expect(terminal.finish()[0] == OK and sh.ok("get", "k") == b"mine", "an editor may use Ctrl-C as a key")
+    for command in "sh editor", "LANG=C sh editor":
+        terminal = open_terminal(f'trap "exit 0" INT; {PAUSE}', command)
+        terminal.type("\x03")
+        expect(terminal.finish()[0] == OK and sh.ok("get", "k") == b"mine", "an editor may use Ctrl-C as a key")
+        sh.ok("delete", "k")
 
-    sh.ok("delete", "k")
     terminal = open_terminal(PAUSE)
     opened.unlink()
     session = sh.start("k", PAUSE, "-timeout", "3s")

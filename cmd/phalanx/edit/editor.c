@@ -77,10 +77,20 @@ void cli_editor_set_last_words(const char *line) {
 
 /* ---- The process ----------------------------------------------------------------------------- */
 
-/* Returns 0 or an errno. The path is an argument of the shell, so it is never parsed. */
+/* Whether the command is only a program with its arguments, and no list, assignment or builtin. */
+static bool is_simple(const char *command) {
+    return strpbrk(command, ";&|(\n") == NULL && command[strcspn(command, " =")] != '=' &&
+           command[0] != ':' && strncmp(command, "exec ", strlen("exec ")) != 0;
+}
+
+/* The shell must not stand between the editor and its signals. It is replaced if possible, and
+ * otherwise has to survive the Ctrl-C that is meant for the editor.
+ *
+ * Returns 0 or an errno. The path is an argument of the shell, so it is never parsed. */
 static int start(const struct cli_editor *editor, pid_t *ret_pid) {
     char *script = NULL;
-    CHECK(asprintf(&script, "%s \"$@\"", editor->command) > 0);
+    CHECK(asprintf(&script, "%s %s \"$@\"",
+                   is_simple(editor->command) ? "exec" : "trap : INT QUIT;", editor->command) > 0);
     char *const words[] = {(char *)"sh", (char *)"-c",         script,
                            (char *)"sh", (char *)editor->path, NULL};
     char **environment = cli_environment_new(words, 0);
