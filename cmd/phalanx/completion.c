@@ -21,6 +21,11 @@ static const struct {
      "    [[ -z ${COMP_LINE-} ]] || line=${COMP_LINE:0:COMP_POINT}\n"
      "    type -P -- \"$program\" >/dev/null || printf -v program %s",
      "\n"
+     "    if [[ ${COMP_WORDS[COMP_CWORD-1]} == [\\<\\>]* ||\n"
+     "          ${COMP_WORDS[COMP_CWORD]} == [\\<\\>]* ]]; then\n"
+     "        compopt -o default 2>/dev/null # the file of a redirection\n"
+     "        return 0\n"
+     "    fi\n"
      "    mapfile -t lines < <(command \"$program\" " CLI_COMPLETE_WORD " bash \"$line\" \\\n"
      "        \"${2-${COMP_WORDS[COMP_CWORD]}}\" \"${COMP_TYPE-}\" 2>/dev/null)\n"
      "    COMPREPLY=(\"${lines[@]:1}\")\n"

@@ -62,6 +62,8 @@ def completes_in(story, name):
         prompt.completes(keys, word)
     if name != "zsh":  # which also leaves the backslash of the next escape, as it does for files
         prompt.completes("get n/\t", b"n/x")
+    (story.directory / "redirected").touch()
+    prompt.completes("put k - <redi\t", b"-")
     expect(not (story.directory / "x").exists())
 
     other = story.server().start()
