@@ -370,7 +370,8 @@ const struct cli_command cli_commands[] = {
     {"backup status", "", NULL, "show whether there is a backup, and what it can restore",
      "`phalanx backup` does the same. It prints what the server knows: the URL, the lag, and the\n"
      "newest span of times that can be restored. `backup list` reads the backup itself.\n"
-     "Exits with 1 if the backup is failing. Without a backup, it says how to turn it on.",
+     "Exits with 1 if the backup is failing, and with 4 if the server knows no leader. Without a\n"
+     "backup, it says how to turn it on.",
      0, 0, FLAGS(ASKING), cli_run_backup_status},
     {"backup now", "", NULL, "upload a new base of the backup, and wait for it",
      "It also confirms that a moved data directory, or an empty folder, may be used.\n"
@@ -482,6 +483,9 @@ const struct cli_command cli_commands[] = {
     {"version", "", NULL, "print the program's version", NULL, 0, 0, FLAGS(FLAG(OUTPUT)),
      cli_run_version},
     {"completion", "SHELL", "bash zsh fish", "print a shell completion script",
+     "Add the line for your shell to its startup file. Keys and members come from the cluster "
+     "that\n"
+     "the command line names.\n"
      "bash: source <(phalanx completion bash)\n"
      "zsh:  source <(phalanx completion zsh)\n"
      "fish: phalanx completion fish | source",

@@ -111,6 +111,16 @@ def backup_commands_find_the_url(story):
 
 
 @test
+def backup_is_not_called_healthy_without_a_leader(story):
+    survivor, other = story.cluster(2, **backup.Archive(story).settings).start().nodes.values()
+    sh = Shell(survivor.address)
+    wait_until(lambda: sh("backup")[0] == OK, 60, "the backup")
+    other.kill()
+    wait_until(lambda: sh("backup")[0] == UNAVAILABLE, 60, "that the leader is missed")
+    expect(b"file://" in sh.fails(UNAVAILABLE, "backup", says=["knows no leader"]))
+
+
+@test
 def the_help_has_the_maintenance_commands_and_status_75(story):
     text = Shell("127.0.0.1:1").ok("help").decode()
     section = text.split("Maintenance:\n")[1].split("\n\n")[0]

@@ -39,8 +39,8 @@ class Host:
 @test
 def the_credentials_and_the_key_of_the_service_open_only_its_own_backup(story):
     host = Host(story)
-    for url in (host.url, host.url.rstrip("/")):
-        done = host.cli("backup", "export", url)
+    for arguments in [host.url], [host.url.rstrip("/")], []:
+        done = host.cli("backup", "export", *arguments)
         expect(done.returncode == 0 and "secret" in done.stdout, done)
 
     for url in OTHER_URLS:

@@ -15,6 +15,7 @@
 struct query {
     const struct cli_invocation *invocation;
     struct cli_backup_state state;
+    bool has_leader; /* only for the status */
 };
 
 /* ---- Asking ---------------------------------------------------------------------------------- */
@@ -145,9 +146,19 @@ static void print_setup(void) {
          "For a single copy now, run `phalanx snapshot save FILE`.");
 }
 
+static enum cli_exit ask_with_leader(void *context, struct cli_caller *caller) {
+    struct query *query = context;
+    struct node_status status = {0};
+    enum cli_exit end = ask(query, caller);
+    if (end == CLI_EXIT_OK)
+        end = cli_caller_status(caller, "backup status", &status);
+    query->has_leader = status.leader_name[0] != '\0';
+    return end;
+}
+
 enum cli_exit cli_run_backup_status(const struct cli_invocation *invocation) {
     struct query query = {.invocation = invocation};
-    enum cli_exit end = cli_caller_run(invocation->flags, ask, &query);
+    enum cli_exit end = cli_caller_run(invocation->flags, ask_with_leader, &query);
     if (end != CLI_EXIT_OK)
         return end;
     if (invocation->flags->is_json)
@@ -156,5 +167,12 @@ enum cli_exit cli_run_backup_status(const struct cli_invocation *invocation) {
         print_text(&query.state);
     else
         print_setup();
+    if (query.state.url[0] != '\0' && !query.has_leader) {
+        (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
+        cli_error(
+            "backup status: this may be outdated, because the server knows no leader, and only "
+            "the leader uploads; `phalanx backup list` reads the backup itself");
+        return CLI_EXIT_UNAVAILABLE;
+    }
     return query.state.problem[0] != '\0' ? CLI_EXIT_ERROR : CLI_EXIT_OK;
 }
