@@ -293,14 +293,12 @@ static const struct rpc_outcome unconnected = {.code = RPC_UNAVAILABLE,
                                                .is_not_applied = true,
                                                .detail = "cannot connect"};
 
-static void tell_waiting(const struct cli_caller *caller, size_t first, size_t count,
-                         uint64_t timeout_ms) {
+static void tell_waiting(const struct cli_caller *caller, size_t first, size_t count) {
     struct failure addresses = {0};
     for (size_t i = first; i < first + count; i++)
         failure_print(&addresses, "%s%s%s", addresses.text, i > first ? ", " : "",
                       caller->addresses[i]);
-    cli_error("waiting for a server at %s, for up to %g s; -addr chooses another one",
-              addresses.text, (double)timeout_ms / 1000);
+    cli_error("waiting for a server at %s; -addr chooses another one", addresses.text);
 }
 
 /* Like cli_pool_connect(), for a request that began at `begun_at_ms`. The pool is the caller's own,
@@ -317,7 +315,7 @@ static enum rpc_connection connect_pool(struct cli_caller *caller, struct cli_po
         caller->may_tell_waiting = false;
     if (connection != RPC_CONNECTING || notice_at_ms >= until_ms)
         return connection;
-    tell_waiting(caller, index, is_probe ? 1 : caller->count, timeout_ms);
+    tell_waiting(caller, index, is_probe ? 1 : caller->count);
     caller->may_tell_waiting = false;
     return cli_pool_connect(pool, until_ms, timeout_ms, ret_outcome);
 }
