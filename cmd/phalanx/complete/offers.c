@@ -218,7 +218,7 @@ static void parse(struct cli_offers *offers, const char *const *words, size_t co
     (void)is_valid;
     if (line.count > 0 && line.arguments[line.count - 1] == cursor)
         line.count--;
-    else
+    else if (words[count - 2][0] == '-')
         line.flag = words[count - 2];
     line.command = cli_command_find(line.arguments, line.count, &line.named);
     *ret_line = line;
