@@ -49,11 +49,10 @@ class SecureCluster:
         return DataTab(self.story, command.url)
 
 
-def open_alone(story, *words):
+def open_alone(story):
     find_browser()
     server = story.server().start()
-    command = start_dashboard(story, server.address, "-edit", *words)
-    return server, command, DataTab(story, command.url)
+    return server, DataTab(story, start_dashboard(story, server.address, "-edit").url)
 
 
 @test
@@ -155,7 +154,7 @@ def conflicts_and_refusals_keep_the_draft_on_the_secure_cluster(story):
 
 @test
 def a_save_changes_only_the_bytes_that_the_user_changed(story):
-    server, _, tab = open_alone(story)
+    server, tab = open_alone(story)
     client = server.client()
     values = {
         "crlf": b"a=1\r\nb=old\r\n",
@@ -202,8 +201,24 @@ def a_save_changes_only_the_bytes_that_the_user_changed(story):
 
 
 @test
+def distant_changes_of_a_long_value_are_shown_and_merged_line_by_line(story):
+    server, tab = open_alone(story)
+    lines = "".join(f"{n}=0\n" for n in range(3000))
+    server.client().put("key", lines)
+    tab.edit("key", "\n1500=0", "\n1500=1")
+    theirs = "first\n" + lines.replace("\n2999=0", "")
+    server.client().put("key", theirs)
+    tab.see("#conflict")
+    expect(tab.changes("#conflict") == ["+first", "-2999=0"], tab.changes("#conflict")[:5])
+    tab.click("Merge both changes…")
+    tab.click("Save")
+    tab.see("#outcome", "Saved")
+    expect(server.client().get("key").value.decode() == theirs.replace("\n1500=0", "\n1500=1"))
+
+
+@test
 def a_key_keeps_its_lease_also_through_a_compaction(story):
-    server, _, tab = open_alone(story)
+    server, tab = open_alone(story)
     client = server.client()
     lease = grant(client)
     ask(client, f'KV/Put key:"job" value:"old" lease:{lease}')
@@ -263,7 +278,7 @@ def a_draft_survives_refreshes_and_a_lost_server(story):
 @test
 def a_saved_value_is_shown_while_the_node_lags(story):
     """The page's node responds with a copy from before the save."""
-    server, _, tab = open_alone(story)
+    server, tab = open_alone(story)
     server.client().put("key", "old")
     tab.edit("key", "old", "new")
     tab.evaluate("""(async () => {
@@ -282,6 +297,42 @@ def a_saved_value_is_shown_while_the_node_lags(story):
     tab.see("#value-facts", "by 127.0.0.1")
     expect(tab.text("#value-text") == "newer" == server.client().get("key").value.decode())
     tab.expect_quiet()
+
+
+@test
+def a_lost_response_is_not_taken_for_a_failure_or_a_conflict(story):
+    server, tab = open_alone(story)
+    server.client().put("key", "old")
+    tab.edit("key", "old", "new")
+    tab.block("*/debug/events")
+    tab.see("body.is-stale")
+    tab.evaluate("""((real) => {
+        window.fetch = (url, options) => real(url, options).then((sent) => (options.body ? Promise.reject() : sent));
+    })(fetch)""")
+    tab.click("Save")
+    tab.see("#editor-problem", "may or may not have been applied")
+    tab.block()
+    tab.see("#outcome", "The change is applied")
+    tab.see("#value-text", "new")
+
+
+@test
+def a_delete_is_reviewed_again_after_a_conflict(story):
+    server, tab = open_alone(story)
+    server.client().put("key", "old")
+    tab.select("key")
+    tab.click("Delete…")
+    server.client().put("key", "new")
+    tab.see("#conflict-text", "Nothing was written")
+    tab.key("Enter", control=True)
+    tab.click("Review again")
+    expect(tab.changes("#editor") == ["-new"] and server.client().get("key").found)
+    tab.click("Delete")
+    tab.see("#value-note", "deleted in revision 4")
+    server.client().put("key", "again")
+    tab.click("Undo")
+    tab.see("#outcome", "Not undone")
+    expect(server.client().get("key").value == b"again")
 
 
 def request(url, method="POST", body=b"new", **headers):
