@@ -40,10 +40,11 @@ export const folderEnds = (hex) => pairsOf(hex).flatMap((pair, i) => (pair === '
 // The folders that contain a key or a prefix, from the top, as the tree has them. A leading slash is a folder too.
 export const foldersOf = (hex) => pairsOf(hex).flatMap((pair, i) => (pair === '2f' ? [hex.slice(0, 2 * i + 2)] : []));
 
-// For a command of the CLI. A key that a shell might misread is written in hexadecimal.
+// For a command of the CLI. A key that might be misread even in quotes is written in hexadecimal.
 export function keyArgument(hex) {
   const name = nameOfHex(hex);
-  return /^[\w/][\w/.:@-]*$/.test(name) ? name : `-hex ${hex}`;
+  if (/^-|['\\]/.test(name)) return `-hex ${hex}`;
+  return /^[\w/.:@-]+$/.test(name) ? name : `'${name}'`;
 }
 
 // ---- The page's address: #data?prefix=P shows a folder, #data?key=K&before=R a key's versions

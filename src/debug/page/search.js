@@ -40,14 +40,14 @@ export function createSearch(hasDraft) {
     byId('tree-pane').hidden = search !== null;
     byId('search-pane').hidden = search === null;
     if (search === null) return;
-    const isSettled = !search.isRunning && !search.error;
+    const isComplete = !search.isRunning && !search.error && !search.next;
     show(search.entries.map(rowOf));
     setText(byId('search-note'), describe(search));
     byId('search-more').hidden = !search.next;
     byId('search-scope').hidden = folder === '';
     setText(byId('search-folder'), nameOfHex(folder));
     // A deleted key is not found, but may still have a history.
-    setAttributes(byId('search-history'), { hidden: !isSettled || search.entries.length > 0, href: keyLink(hexOfName(search.text)) });
+    setAttributes(byId('search-history'), { hidden: !isComplete || search.entries.length > 0, href: keyLink(hexOfName(search.text)) });
   }
 
   async function proceed(current) {
