@@ -641,17 +641,29 @@ def it_says_what_was_wrong_before_and_leads_there(story):
 @test
 def an_incident_leads_with_its_outage_and_its_times(story):
     browser = look_at(story, story.cluster(1).start()["a"])
-    edge = was("PhalanxNoFailureLeft", (10, 12), "one more failure", effect=True, severity="critical")
-    outage = was("PhalanxNoLeader", (12, 13), "no quorum", effect=True, severity="critical")
-    away = was("PhalanxVoterAway", (10, 14), "b was unreachable", effect=True)
-    full = was("PhalanxDiskFull", (30, 34), "the disk was full", severity="critical")
+    edge = was("PhalanxNoFailureLeft", (40, 42), "one more failure", effect=True, severity="critical")
+    outage = was("PhalanxNoLeader", (42, 43), "no quorum", effect=True, severity="critical")
+    away = was("PhalanxVoterAway", (40, 44), "b was unreachable", effect=True)
+    full = was("PhalanxDiskFull", (60, 64), "the disk was full", severity="critical")
     for others, note in (([edge, away], "one more failure; b was unreachable"),
                          ([away, edge], "b was unreachable; one more failure"),
-                         ([was("PhalanxSlowDisk", (11, 15), "a slow disk")], "a slow disk")):
+                         ([was("PhalanxSlowDisk", (41, 45), "a slow disk")], "a slow disk")):
         script = SHOW_INCIDENTS.replace("PAST", json.dumps([*others, outage, full]))
         said, ways, row = browser.evaluate(script.replace("location.hash", "items[0].innerText"))
         expect(said == [["no quorum", f"at the same time: {note}"], ["the disk was full", ""]], said)
-        expect("00:12:00 to 00:13:00" in row and "PhalanxNoLeader" in row and ways[0] == 12.5 * 60000, row, ways)
+        expect("00:42:00 UTC to 00:43:00" in row and "PhalanxNoLeader" in row, row)
+        expect(ways[0] == 42.5 * 60000, ways)
+    expect_quiet(browser)
+
+
+@test
+def a_lasting_cause_hides_no_outage(story):
+    browser = look_at(story, story.cluster(1).start()["a"])
+    past = [was("PhalanxCertificates", (1, 100), "a certificate expires"),
+            *(was("PhalanxNoLeader", (minute, minute + 1), f"outage {minute}", effect=True, severity="critical")
+              for minute in (40, 42))]
+    said, _, _ = browser.evaluate(SHOW_INCIDENTS.replace("PAST", json.dumps(past)))
+    expect(said == [["outage 42", ""], ["outage 40", "at the same time: a certificate expires"]], said)
     expect_quiet(browser)
 
 

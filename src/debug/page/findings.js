@@ -52,7 +52,8 @@ export const isSame = (a, b) => a.name === b.name && a.about === b.about;
 function joined(past) {
   const whole = [];
   past.toSorted((a, b) => a.from_ms - b.from_ms).forEach((finding) => {
-    const i = whole.findLastIndex((other) => isSame(other, finding) && finding.from_ms - other.until_ms < pauseMsOf(finding));
+    const pauseMs = pauseMsOf(finding);
+    const i = whole.findLastIndex((other) => isSame(other, finding) && finding.from_ms - other.until_ms < pauseMs);
     if (i < 0) whole.push(finding);
     else whole[i] = { ...finding, from_ms: whole[i].from_ms, until_ms: Math.max(whole[i].until_ms, finding.until_ms) };
   });
@@ -63,6 +64,8 @@ function joined(past) {
 const SLACK_MS = 60000;
 
 const mayCause = (cause) => (effect) => effect.from_ms > cause.from_ms - SLACK_MS && effect.from_ms < cause.until_ms + SLACK_MS;
+
+const hasOutage = ({ cause, effects }) => [cause, ...effects].some(isOutage);
 
 const endOf = (incidents) => Math.max(...incidents.map(({ cause }) => cause.until_ms));
 
@@ -82,7 +85,8 @@ function folded(incidents) {
   const groups = [];
   incidents.toSorted((a, b) => a.cause.from_ms - b.cause.from_ms).forEach((incident) => {
     const group = groups.findLast(([first]) => first.cause.name === incident.cause.name);
-    if (group && !isOutage(incident.cause) && incident.cause.from_ms < endOf(group) + SLACK_MS) group.push(incident);
+    const isSecondOutage = group && hasOutage(incident) && group.some(hasOutage);
+    if (group && !isSecondOutage && incident.cause.from_ms < endOf(group) + SLACK_MS) group.push(incident);
     else groups.push([incident]);
   });
   return groups.map(merged);
@@ -94,17 +98,20 @@ function worstOf({ cause, effects }) {
   return graver.sort((a, b) => gravityOf(b) - gravityOf(a) || lengthOf(b) - lengthOf(a))[0] ?? cause;
 }
 
-// Each cause that ended before `beforeMs`, with its members, what followed from it, and the worst of
-// these facts; the worst incident and then the newest first.
+// Each outage leads an incident of its own.
+const canTake = (effect) => (incident) =>
+  mayCause(incident.cause)(effect) && !(isOutage(effect) && hasOutage(incident));
+
+// Each cause with its members, what followed from it, and the worst of these facts, if that ended
+// before `beforeMs`; the worst incident and then the newest first.
 export function incidentsOf(past, beforeMs = Infinity) {
   const incidents = [];
   joined(past).sort((a, b) => a.effect - b.effect || a.from_ms - b.from_ms).forEach((finding) => {
-    const cause = finding.effect && incidents.findLast((incident) => mayCause(incident.cause)(finding));
+    const cause = finding.effect && incidents.findLast(canTake(finding));
     if (cause) cause.effects.push(finding);
     else incidents.push({ cause: finding, effects: [] });
   });
-  const isOver = (incident) => Math.max(incident.cause.until_ms, worstOf(incident).until_ms) < beforeMs;
-  return folded(incidents.filter(isOver))
+  return folded(incidents.filter((incident) => worstOf(incident).until_ms < beforeMs))
     .map((incident) => ({ ...incident, worst: worstOf(incident) }))
     .sort((a, b) => gravityOf(b.worst) - gravityOf(a.worst) || b.worst.until_ms - a.worst.until_ms);
 }
