@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Real processes confirm rows of the table in test/unit/monitor/monitor_clusters_test.c, and what the operator reads."""
+"""Real processes confirm rows of the table in monitor_clusters_test.c, and what the operator reads."""
 
 import json
 import os
@@ -15,7 +15,7 @@ from support.monitor import Monitor
 from support.name_server import NameServer, Outage, resolving_with
 from support.overwrites import flushed_status
 from support.s3 import Bucket
-from support.story import CLI, SANITIZERS, SERVER, is_soon, wait_until
+from support.story import CLI, SANITIZERS, SERVER, wait_until
 
 DAY_S = 24 * 60 * 60
 FLAPPING = "PhalanxMemberFlapping"
@@ -155,7 +155,7 @@ def a_shutdown_waits_for_no_name_server(story):
         wait_until(lambda name=name: any(query.endswith(name) for query in dns.queries), 60, f"the lookup of {name}")
         began = time.monotonic()
         expect(node.terminate(seconds=90) == 0)
-        expect(is_soon(time.monotonic() - began, 10), name, time.monotonic() - began)
+        expect(time.monotonic() - began < 30, "it has waited for the first timeout of the lookup of", name)
 
 
 @test
