@@ -19,6 +19,14 @@ _Static_assert(CLI_BATCH_GUARDED_MAX + CLI_BATCH_LIST_OPS <= CLI_BATCH_OPS_MAX,
 /* What a request needs for an operation besides its strings, at most. */
 #define OP_BYTES ((size_t)64)
 
+static enum cli_exit send_unconditionally(void *context, const char *command,
+                                          const struct kv_txn *txn) {
+    struct cli_batch *batch = context;
+    struct kv_response response;
+    enum cli_exit end = cli_batch_commit(batch->caller, command, txn, &response);
+    return end == CLI_EXIT_OK ? cli_batch_check_cluster(batch, &response) : end;
+}
+
 struct cli_batch *cli_batch_new(struct cli_caller *caller, const char *command,
                                 struct cli_progress *progress) {
     struct cli_batch *batch = calloc(1, sizeof *batch);
@@ -26,10 +34,12 @@ struct cli_batch *cli_batch_new(struct cli_caller *caller, const char *command,
     batch->caller = caller;
     batch->command = command;
     batch->progress = progress;
+    batch->sender = send_unconditionally;
+    batch->sender_context = batch;
     return batch;
 }
 
-static struct bytes key_of(const struct kv_op *op) {
+struct bytes cli_batch_key_of(const struct kv_op *op) {
     CHECK(op->kind == KV_OP_PUT || op->kind == KV_OP_DELETE);
     return op->kind == KV_OP_PUT ? op->put.key : op->delete.span.key;
 }
@@ -41,13 +51,13 @@ static struct bytes value_of(const struct kv_op *op) {
 static size_t bytes_in(const struct kv_op *ops, size_t count) {
     size_t bytes = 0;
     for (size_t i = 0; i < count; i++)
-        bytes += key_of(&ops[i]).len + value_of(&ops[i]).len;
+        bytes += cli_batch_key_of(&ops[i]).len + value_of(&ops[i]).len;
     return bytes;
 }
 
 void cli_batch_discard(struct cli_batch *batch) {
     for (size_t i = 0; i < batch->op_count; i++)
-        free((void *)key_of(&batch->ops[i]).data);
+        free((void *)cli_batch_key_of(&batch->ops[i]).data);
     batch->op_count = 0;
     batch->bytes = 0;
     batch->has_queued = false;
@@ -137,14 +147,10 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
     struct kv_txn txn = {.success = batch->ops, .success_count = batch->op_count};
     if (batch->op_count > LIST_MAX)
         txn = cli_batch_nest(batch->ops, batch->op_count, lists);
-    struct kv_response response;
-    enum cli_exit end = cli_batch_commit(batch->caller, command, &txn, &response);
-    if (batch->observer != NULL)
-        batch->observer(batch->observer_context, batch, end == CLI_EXIT_OK ? &response : NULL);
+    enum cli_exit end = batch->sender(batch->sender_context, command, &txn);
     if (end == CLI_EXIT_OK) {
         batch->sent += batch->op_count;
         cli_progress_add(batch->progress, batch->op_count, batch->bytes);
-        end = cli_batch_check_cluster(batch, &response);
     }
     cli_batch_discard(batch);
     return end;
@@ -154,7 +160,7 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
 
 static bool has_key(const struct cli_batch *batch, struct bytes key) {
     for (size_t i = 0; i < batch->op_count; i++)
-        if (bytes_equal(key_of(&batch->ops[i]), key))
+        if (bytes_equal(cli_batch_key_of(&batch->ops[i]), key))
             return true;
     return false;
 }
@@ -175,13 +181,13 @@ static bool fits(const struct cli_batch *batch, const struct kv_op *ops, size_t 
         (batch->has_queued && has_queued(ops, count)))
         return false;
     for (size_t i = 0; i < count; i++)
-        if (has_key(batch, key_of(&ops[i])))
+        if (has_key(batch, cli_batch_key_of(&ops[i])))
             return false;
     return true;
 }
 
 static void append(struct cli_batch *batch, const struct kv_op *op) {
-    struct bytes key = key_of(op), value = value_of(op);
+    struct bytes key = cli_batch_key_of(op), value = value_of(op);
     uint8_t *memory = malloc(key.len + value.len + 1);
     CHECK(memory != NULL && batch->op_count < CLI_BATCH_OPS_MAX);
     memcpy(memory, key.data, key.len);

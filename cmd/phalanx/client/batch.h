@@ -20,19 +20,16 @@
 struct kv_txn cli_batch_nest(const struct kv_op *ops, size_t count,
                              struct kv_op ret_lists[static CLI_BATCH_LIST_OPS]);
 
-struct cli_batch;
-
-/* Called after each send, while the batch still has its operations. `response` is NULL if the send
- * failed. */
-typedef void cli_batch_observer(void *context, const struct cli_batch *batch,
-                                const struct kv_response *response);
+/* Commits `txn`, which has the operations of a batch, and calls cli_batch_check_cluster(). */
+typedef enum cli_exit cli_batch_sender(void *context, const char *command,
+                                       const struct kv_txn *txn);
 
 struct cli_batch {
     struct cli_caller *caller;
     const char *command;
     struct cli_progress *progress;
-    cli_batch_observer *observer; /* may be NULL */
-    void *observer_context;
+    cli_batch_sender *sender; /* at first, one that adds no condition */
+    void *sender_context;
     uint64_t sent;            /* changes that were carried out */
     uint64_t cluster_id;      /* of the target; 0: not known yet */
     int64_t revision;         /* of the target, as last checked */
@@ -58,6 +55,9 @@ enum cli_exit cli_batch_send(struct cli_batch *batch);
 
 /* Drops the operations that were added but not yet sent. */
 void cli_batch_discard(struct cli_batch *batch);
+
+/* The key of a put or a delete. */
+struct bytes cli_batch_key_of(const struct kv_op *op);
 
 /* Whether a request has made a new revision. Any other reports the current one, whoever made it. */
 bool cli_batch_has_changes(const struct kv_result *result);

@@ -1,20 +1,25 @@
-/* Makes the keys of a cluster those of another store: what differs is put or deleted, the rest
- * stays. So a copy that was cut short goes on when it is made again. */
+/* Makes the keys of a cluster, the target, those of another store: what differs is put or deleted,
+ * and the rest stays. So a copy that was cut short continues when it is run again.
+ *
+ * All functions that send requests fail as cli_caller_etcd(). */
 #ifndef PHALANX_CLI_COPY_H
 #define PHALANX_CLI_COPY_H
 
 #include "base/failure.h"
-#include "phalanx/client/batch.h"
+#include "phalanx/import/guard.h"
 #include "phalanx/import/leases.h"
-#include "phalanx/import/own_writes.h"
 
 /* Where the keys come from. */
 struct cli_copy_source {
     void *context;
     /* Begin with the first key, or begin again. */
-    enum cli_exit (*rewind)(void *context);
+    void (*rewind)(void *context);
     /* The next one in order, borrowed until the next call; NULL: there is none. */
     enum cli_exit (*next)(void *context, const struct kv_item **ret_item);
+    /* These two are NULL if the source's leases cannot change. The first is called before an item
+     * is copied whose lease is not carried. The second asks for the present state of a lease. */
+    enum cli_exit (*carry_lease)(void *context, const struct kv_item *item);
+    enum cli_exit (*has_lease_ended)(void *context, int64_t id, bool *ret_has_ended);
 };
 
 /* What becomes of other keys that the cluster has. */
@@ -29,41 +34,61 @@ struct cli_copy {
     enum cli_copy_mode mode;
     struct cli_caller *reader; /* of the cluster, while the batch writes */
     struct cli_batch *batch;
-    struct cli_leases leases; /* a key whose lease is not among them has none afterwards */
+    struct cli_guard guard;
+    struct cli_leases leases;
     struct cli_own_writes own;
     bool is_checked; /* cli_copy_check() has passed */
+    /* A copy or a comparison has failed because the target has compacted the revision that it was
+     * reading. Whoever repeats it clears this. */
+    bool is_compacted;
     struct cli_progress progress;
-    /* Results: keys of the source; those of them that the cluster had, and those without their
-     * lease. */
-    uint64_t source_count;
-    uint64_t present_count;
-    uint64_t leaseless_count;
+    /* Results of the last copy or comparison: */
+    uint64_t source_count;     /* keys of the source */
     uint64_t kept_count;       /* keys of other clients that the source lacks */
     struct failure first_kept; /* the first of them, quoted */
-    int64_t raised_revision;   /* 0: it was not raised */
+    /* Results of the last copy: */
+    uint64_t present_count;   /* keys of the source that the cluster had */
+    uint64_t leaseless_count; /* keys that were copied without their lease */
+    int64_t raised_revision;  /* 0: it was not raised */
 };
 
-/* Into the cluster of `caller`, which `flags` name, too; it and `command` are borrowed. As
- * cli_caller_etcd(). To be closed in any case. */
+/* Into the cluster of `caller`, which `flags` name, too; it and `command` are borrowed. To be closed
+ * in any case. */
 enum cli_exit cli_copy_init(struct cli_copy *copy, const struct cli_flags *flags,
                             struct cli_caller *caller, const char *command);
 void cli_copy_close(struct cli_copy *copy);
 
-/* Whether the source may be copied into the cluster. Changes nothing. As cli_caller_etcd().
+/* Whether the source may be copied into the cluster. Changes nothing.
  * CLI_EXIT_PRECONDITION: CLI_COPY_ALONE has found another key. Once passed, it always passes. */
 enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source *source);
-/* Fails if the target has become another cluster (revision.c). As cli_caller_etcd(). */
-enum cli_exit cli_copy_check_cluster(struct cli_copy *copy);
-/* Raise the cluster's revision if it is below the source's (revision.c). As cli_caller_etcd(). */
-enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision);
-/* As cli_caller_etcd(). If `leases.has_lost` is set afterwards, keys may be missing.
- * CLI_EXIT_PRECONDITION: CLI_COPY_ALONE would overwrite another client's write. */
+
+/* CLI_EXIT_PRECONDITION  CLI_COPY_ALONE would overwrite another client's write.
+ * CLI_EXIT_NOT_FOUND     a put has named a lease that the target has lost. */
 enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source);
 
-/* Say what was carried out, and in `left_behind` what cannot be carried. */
-void cli_copy_print(struct cli_copy *copy, bool is_json, int64_t revision, const char *left_behind);
+/* Succeeds only if the target has all keys, values and leases of the source, and no other keys than
+ * those that the mode keeps. It repairs what a late attempt of its own has written, and nothing else.
+ * CLI_EXIT_ERROR: they differ, and a line on stderr names a key or a lease. */
+enum cli_exit cli_copy_compare(struct cli_copy *copy, const struct cli_copy_source *source);
 
-/* Print a line if cli_copy_pass_revision() has raised the revision. */
-void cli_copy_print_raise(const struct cli_copy *copy);
+/* The operation that gives the target this item of the source. It borrows from the item. */
+struct kv_op cli_copy_put_of(const struct cli_copy *copy, const struct kv_item *item);
+/* As cli_batch_add(), and renews the leases that are due. */
+enum cli_exit cli_copy_write(struct cli_copy *copy, const struct kv_op *ops, size_t count);
+
+/* ---- revision.c ------------------------------------------------------------------------------ */
+
+/* Fails if the target has become another cluster. */
+enum cli_exit cli_copy_check_cluster(struct cli_copy *copy);
+/* Raise the cluster's revision if it is below the source's. */
+enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision);
+
+/* ---- summary.c ------------------------------------------------------------------------------- */
+
+/* Say what was carried out, and in `left_behind` what cannot be carried. */
+void cli_copy_print(const struct cli_copy *copy, bool is_json, int64_t revision,
+                    const char *left_behind);
+/* Say that the comparison has found the target equal to the source at this revision. */
+void cli_copy_print_in_sync(const struct cli_copy *copy, bool is_json, int64_t revision);
 
 #endif

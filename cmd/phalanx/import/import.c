@@ -14,7 +14,8 @@ struct import {
     struct kv_machine *machine;
     struct kv_item item; /* the last item read */
     struct cli_copy copy;
-    enum cli_exit lease_end; /* result of the last lease grant or renewal */
+    struct cli_lease_calls leases; /* read from the file, and not granted yet */
+    enum cli_exit lease_end;       /* result of the last grants */
 };
 
 /* ---- The file -------------------------------------------------------------------------------- */
@@ -24,9 +25,8 @@ static enum cli_exit cannot_read(enum status status) {
     return CLI_EXIT_ERROR;
 }
 
-static enum cli_exit rewind_file(void *context) {
+static void rewind_file(void *context) {
     ((struct import *)context)->item = (struct kv_item){0};
-    return CLI_EXIT_OK;
 }
 
 static enum cli_exit next_in_file(void *context, const struct kv_item **ret_item) {
@@ -51,35 +51,41 @@ static void print(struct import *import) {
 
 /* ---- The import ------------------------------------------------------------------------------ */
 
-static enum status hold_lease(void *context, const struct kv_lease *lease) {
+static enum cli_exit grant_leases(struct import *import) {
+    enum cli_exit end = cli_leases_hold(&import->copy.leases, &import->leases);
+    import->leases.count = 0;
+    return end;
+}
+
+static enum status add_lease(void *context, const struct kv_lease *lease) {
     struct import *import = context;
-    import->lease_end = cli_leases_hold(&import->copy.leases, lease->id, lease->ttl_s);
-    if (import->lease_end == CLI_EXIT_OK)
-        import->lease_end = cli_leases_renew(&import->copy.leases);
+    import->leases.list[import->leases.count++] =
+        (struct cli_lease_call){.id = lease->id, .ttl_s = lease->ttl_s};
+    if (import->leases.count == CLI_LEASE_CALLS_MAX)
+        import->lease_end = grant_leases(import);
     return import->lease_end == CLI_EXIT_OK ? STATUS_OK : STATUS_ABORTED;
 }
 
 static enum cli_exit hold_leases(struct import *import) {
-    enum status status = kv_machine_leases(import->machine, hold_lease, import);
-    return status == STATUS_OK || status == STATUS_ABORTED ? import->lease_end
-                                                           : cannot_read(status);
+    enum status status = kv_machine_leases(import->machine, add_lease, import);
+    if (status == STATUS_ABORTED)
+        return import->lease_end;
+    return status == STATUS_OK ? grant_leases(import) : cannot_read(status);
 }
 
 static enum cli_exit copy_file(struct import *import) {
-    const struct cli_copy_source source = {import, rewind_file, next_in_file};
+    const struct cli_copy_source source = {import, rewind_file, .next = next_in_file};
     struct cli_copy *copy = &import->copy;
-    enum cli_exit end = cli_copy_check(copy, &source);
+    enum cli_exit end = cli_copy_check_cluster(copy);
+    if (end == CLI_EXIT_OK)
+        end = cli_copy_check(copy, &source);
     if (end == CLI_EXIT_OK)
         end = cli_copy_pass_revision(copy, kv_machine_meta(import->machine)->revision);
     if (end == CLI_EXIT_OK)
         end = hold_leases(import);
     if (end == CLI_EXIT_OK)
         end = cli_copy_run(copy, &source);
-    if (end != CLI_EXIT_OK || !copy->leases.has_lost)
-        return end;
-    cli_error("import: a lease expired during the import, and its keys were deleted: run the "
-              "import again");
-    return CLI_EXIT_ERROR;
+    return end == CLI_EXIT_OK ? cli_copy_compare(copy, &source) : end;
 }
 
 static enum cli_exit import_file(void *context, struct cli_caller *caller) {

@@ -1,47 +1,70 @@
-/* All keys as they are at one revision; with -follow, then each change from the next one on:
+/* Copies all keys at one revision of the source. With -follow, it then applies each later change,
+ * until Ctrl-C. In both cases it ends with a comparison, and only that can lead to IN_SYNC.
  *
- *   copy -- all is there --> follow -- Ctrl-C, and all is there --> end
- *    ^                         |
- *    +-- history is compacted, or a lease has ended in the cluster too early
+ *   COPYING --> FOLLOWING -- Ctrl-C --> DRAINING --> COMPARING --> IN_SYNC
+ *      |                                                 ^
+ *      +---------------- without -follow ----------------+
  *
- * What the cluster has is compared and not sent again, so that any failure may end in another copy.
- * So does a copy that takes longer than the source keeps the revision that is read. */
+ * `successors` has all transitions. Those that lead back have two causes: a side has compacted a
+ * revision that is needed, or the target has lost a lease. A copy sends only what differs, so it can
+ * be repeated at any time. test/import searches the orders of these events. */
 #include "phalanx/import/mirror.h"
 
+#include "base/plant.h"
 #include "os/clock.h"
-#include "phalanx/client/pager.h"
 #include "phalanx/client/wait.h"
 #include "phalanx/import/copy.h"
+#include "phalanx/import/source.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 
-/* How often the source is asked for its leases, and how far it is. */
-#define ASK_EVERY_MS 1000
+/* How often the source is asked for its revision and its leases. */
+#define POLL_EVERY_MS 1000
 
 /* Without -follow, the import fails once this many copies have each lost a lease. */
 #define LOSSES_MAX 3
 
-struct mirror {
-    const struct cli_invocation *invocation;
-    struct cli_caller *source; /* its pages, then its changes */
-    struct cli_caller *asker;  /* of the source, for all else */
-    struct cli_copy copy;      /* into the cluster */
-    struct cli_pager pager;    /* of the source */
-    int64_t level;             /* the cluster has all changes up to this revision */
-    int64_t newest;            /* revision of the source, as last heard */
-    int64_t last;              /* revision to end at, once a signal has come; 0: none has */
-    uint64_t ask_at_ms;
-    uint64_t answers;     /* of all watches so far */
-    enum cli_exit failed; /* the cluster or the source refuses a request; or CLI_EXIT_OK */
-    bool must_copy;       /* changes alone do not make the cluster equal any more */
-    bool is_compacted;    /* the source no longer has the revision that the copy was reading */
-    bool is_over;
+enum state {
+    COPYING,   /* makes the target equal to the source's newest revision */
+    FOLLOWING, /* applies the changes after `applied` */
+    DRAINING,  /* likewise, but only until it has applied `last` */
+    COMPARING, /* compares the target with the source at `applied` */
+    /* The final states: */
+    IN_SYNC,
+    INTERRUPTED, /* by a second Ctrl-C, or by the first one while the source is unreachable */
+    FAILED,      /* with the status `failure` */
 };
 
-/* ---- Signals --------------------------------------------------------------------------------- */
+#define TO(state) (1U << (state))
+#define TO_ANY_FAILURE (TO(INTERRUPTED) | TO(FAILED))
+
+static const unsigned successors[FAILED + 1] = {
+    [COPYING] = TO(FOLLOWING) | TO(COMPARING) | TO(COPYING) | TO_ANY_FAILURE,
+    [FOLLOWING] = TO(DRAINING) | TO(COPYING) | TO_ANY_FAILURE,
+    [DRAINING] = TO(COMPARING) | TO(COPYING) | TO_ANY_FAILURE,
+    [COMPARING] = TO(IN_SYNC) | TO(FOLLOWING) | TO(COPYING) | TO_ANY_FAILURE,
+};
+
+struct mirror {
+    const struct cli_flags *flags;
+    struct cli_source source;
+    struct cli_copy copy; /* into the target */
+    enum state state;     /* only enter() changes it */
+    enum cli_exit failure;
+    /* Revisions of the source: */
+    int64_t applied;  /* the target has all changes up to here; 0: no copy has finished yet */
+    int64_t received; /* the target or the batch has all changes up to here */
+    int64_t last;     /* the newest after Ctrl-C; only while DRAINING */
+    struct cli_progress lag; /* shown while it watches */
+    uint64_t poll_at_ms;
+    uint64_t response_count; /* of all watches */
+    unsigned loss_count;     /* copies that have lost a lease */
+};
+
+/* ---- States ---------------------------------------------------------------------------------- */
 
 static volatile sig_atomic_t signals;
 
@@ -55,361 +78,352 @@ static void take_signals(void) {
     CHECK(sigaction(SIGINT, &action, NULL) == 0 && sigaction(SIGTERM, &action, NULL) == 0);
 }
 
-/* ---- Leases ---------------------------------------------------------------------------------- */
-
-/* As it was granted; one that has ended meanwhile is left out. */
-static enum cli_exit hold_lease(struct mirror *mirror, int64_t id) {
-    const struct kv_request request = {.operation = KV_LEASE_READ, .lease = id};
-    struct kv_response response;
-    if (id == 0 || cli_leases_holds(&mirror->copy.leases, id))
-        return CLI_EXIT_OK;
-    enum cli_exit end = cli_caller_etcd(mirror->asker, "import", &request, NULL, true, &response);
-    if (end == CLI_EXIT_OK && mirror->copy.leases.has_lost) /* another cluster lacks them all */
-        end = cli_copy_check_cluster(&mirror->copy);
-    if (end != CLI_EXIT_OK || response.granted_ttl_s <= 0) /* ttl_s is 0 in the last second */
-        return end;
-    return cli_leases_hold(&mirror->copy.leases, id, response.granted_ttl_s);
+static bool is_watching(const struct mirror *mirror) {
+    return mirror->state == FOLLOWING || mirror->state == DRAINING;
 }
 
-static enum cli_exit hold_leases(struct mirror *mirror, int64_t *ids, size_t count,
-                                 int64_t revision) {
-    enum cli_exit end = CLI_EXIT_OK;
-    for (size_t i = 0; i < count && end == CLI_EXIT_OK; i++) {
-        end = hold_lease(mirror, ids[i]);
-        if (end == CLI_EXIT_OK)
-            end = cli_leases_renew(&mirror->copy.leases);
+static void enter(struct mirror *mirror, enum state next) {
+    CHECK(successors[mirror->state] & TO(next));
+    switch (next) {
+    case FOLLOWING: CHECK(mirror->flags->follows && mirror->applied > 0); break;
+    case DRAINING: CHECK(signals > 0 && mirror->last > 0); break;
+    case COMPARING: CHECK(mirror->applied > 0 && mirror->applied >= mirror->last); break;
+    case INTERRUPTED: CHECK(signals > 0); break;
+    case FAILED: CHECK(mirror->failure != CLI_EXIT_OK); break;
+    case COPYING:
+    case IN_SYNC: break;
     }
-    return end != CLI_EXIT_OK
-               ? end
-               : cli_leases_end_others(&mirror->copy.leases, ids, count, revision, mirror->level);
+    if (next != DRAINING) {
+        mirror->last = 0;
+        cli_progress_close(&mirror->lag);
+    }
+    mirror->state = next;
 }
 
-/* Only a linearizable read shows how far the source is. A partitioned member lists its leases and
- * names its revision too, but they are stale. */
-static enum cli_exit find_newest(struct mirror *mirror) {
-    const struct kv_request request = {.operation = KV_RANGE,
-                                       .range = {.span.key = kv_smallest_key(),
-                                                 .is_count_only = true}};
-    struct kv_response response;
-    enum cli_exit end = cli_caller_etcd(mirror->asker, "import", &request, NULL, true, &response);
-    if (end == CLI_EXIT_OK)
-        mirror->newest = response.revision;
+static void fail(struct mirror *mirror, enum cli_exit failure) {
+    mirror->failure = failure;
+    enter(mirror, signals > 1 ? INTERRUPTED : FAILED);
+}
+
+/* Whether to outwait this failure. Before the first copy, the addresses may be wrong. */
+static bool waits_for(const struct mirror *mirror, enum cli_exit failure) {
+    return cli_exit_is_outage(failure) && mirror->flags->follows && mirror->applied > 0 &&
+           signals == 0;
+}
+
+/* ---- Copying and comparing ------------------------------------------------------------------- */
+
+static void rewind_keys(void *context) {
+    struct mirror *mirror = context;
+    cli_source_rewind(&mirror->source, mirror->state == COMPARING ? mirror->applied : 0);
+}
+
+static enum cli_exit next_key(void *context, const struct kv_item **ret_item) {
+    struct mirror *mirror = context;
+    return signals > 1 ? CLI_EXIT_ERROR : cli_source_next(&mirror->source, ret_item);
+}
+
+static enum cli_exit carry_lease(void *context, const struct kv_item *item) {
+    struct mirror *mirror = context;
+    return cli_source_carry_item_lease(&mirror->source, &mirror->copy.leases, item);
+}
+
+static enum cli_exit has_lease_ended(void *context, int64_t id, bool *ret_has_ended) {
+    struct mirror *mirror = context;
+    return cli_source_has_lease_ended(&mirror->source, id, ret_has_ended);
+}
+
+static struct cli_copy_source keys_of(struct mirror *mirror) {
+    return (struct cli_copy_source){mirror, rewind_keys, next_key, carry_lease, has_lease_ended};
+}
+
+/* Whether a compaction has ended the copy or the comparison. If so, this says that it restarts. */
+static bool take_compaction(struct mirror *mirror) {
+    bool is_compacted = mirror->source.is_compacted || mirror->copy.is_compacted;
+    if (is_compacted)
+        cli_error("import: the %s has compacted that revision: continuing with a newer one",
+                  mirror->source.is_compacted ? "source" : "target");
+    mirror->source.is_compacted = mirror->copy.is_compacted = false;
+    return is_compacted;
+}
+
+static enum cli_exit sync_leases(struct mirror *mirror) {
+    enum cli_exit end = cli_source_sync_leases(&mirror->source, &mirror->copy.leases);
+    mirror->poll_at_ms = clock_ms() + POLL_EVERY_MS;
     return end;
 }
 
-/* Learn how far the source is, too. */
-static enum cli_exit compare_leases(struct mirror *mirror) {
-    const struct kv_request request = {.operation = KV_LEASE_LIST};
-    struct kv_response response;
-    enum cli_exit end = find_newest(mirror);
-    if (end == CLI_EXIT_OK)
-        end = cli_caller_etcd(mirror->asker, "import", &request, NULL, true, &response);
-    if (end != CLI_EXIT_OK)
-        return end;
-    size_t count = response.lease_count;
-    int64_t *ids = calloc(count + 1, sizeof *ids); /* the next answer replaces the list */
-    CHECK(ids != NULL);
-    if (count > 0)
-        memcpy(ids, response.leases, count * sizeof *ids);
-    end = hold_leases(mirror, ids, count, response.revision);
-    free(ids);
-    return end;
-}
-
-/* ---- Copying --------------------------------------------------------------------------------- */
-
-static enum cli_exit rewind_source(void *context) {
-    struct mirror *mirror = context;
-    const struct kv_span all = {.key = kv_smallest_key(), .end = kv_smallest_key()};
-    cli_pager_close(&mirror->pager);
-    cli_pager_init(&mirror->pager, mirror->source, "import", &all, 0);
-    return CLI_EXIT_OK;
-}
-
-static enum cli_exit next_in_source(void *context, const struct kv_item **ret_item) {
-    struct mirror *mirror = context;
-    enum cli_exit end = cli_pager_next(&mirror->pager, ret_item);
-    mirror->is_compacted = cli_caller_code(mirror->source) == RPC_OUT_OF_RANGE;
-    return end == CLI_EXIT_OK && *ret_item != NULL ? hold_lease(mirror, (*ret_item)->lease) : end;
-}
-
-/* CLI_EXIT_NOT_FOUND: the cluster has lost a lease meanwhile. Earlier losses are repaired. */
-static enum cli_exit copy_keys(struct cli_copy *copy, const struct cli_copy_source *source) {
-    copy->leases.has_lost = false;
-    enum cli_exit end = cli_copy_run(copy, source);
-    if (end != CLI_EXIT_OK || !copy->leases.has_lost)
-        return end;
-    cli_error("import: a lease expired on the target during the copy, so keys may be missing");
-    return CLI_EXIT_NOT_FOUND;
-}
-
-static enum cli_exit copy_all(struct mirror *mirror) {
-    const struct cli_copy_source source = {mirror, rewind_source, next_in_source};
+/* Both sides are checked before anything is written. */
+static enum cli_exit prepare_copy(struct mirror *mirror, const struct cli_copy_source *keys) {
     struct cli_copy *copy = &mirror->copy;
-    mirror->is_compacted = false;
     enum cli_exit end = cli_copy_check_cluster(copy);
     if (end == CLI_EXIT_OK)
-        end = cli_copy_check(copy, &source);
+        end = cli_source_find_revision(&mirror->source);
     if (end == CLI_EXIT_OK)
-        end = cli_leases_check(&copy->leases);
+        end = cli_copy_check(copy, keys);
     if (end == CLI_EXIT_OK)
-        end = compare_leases(mirror);
+        end = cli_copy_pass_revision(copy, mirror->source.revision);
     if (end == CLI_EXIT_OK)
-        end = cli_copy_pass_revision(copy, mirror->newest);
-    if (end == CLI_EXIT_OK)
-        end = copy_keys(copy, &source);
-    mirror->level = mirror->pager.request.range.revision;
-    mirror->must_copy = end != CLI_EXIT_OK;
-    if (end == CLI_EXIT_OK)
-        cli_copy_print(
-            copy, mirror->invocation->flags->is_json, mirror->level,
-            "older versions; the keys' revisions, as each has a new one; users and roles");
-    return end == CLI_EXIT_OK && !cli_output_flush() ? CLI_EXIT_ERROR : end;
+        end = cli_leases_renew_all(&copy->leases);
+    if (end != CLI_EXIT_OK)
+        return end;
+    cli_leases_release_lost(&copy->leases);
+    return sync_leases(mirror);
 }
 
-/* Copies until all is there, or a failure will not pass. While nothing has been copied yet, servers
- * that do not answer count as one: their addresses may be wrong. */
-static enum cli_exit copy_again(struct mirror *mirror, bool waits) {
-    enum cli_exit end = copy_all(mirror);
-    unsigned losses = 0;
-    while (end != CLI_EXIT_OK && signals == 0) {
-        if (mirror->is_compacted)
-            cli_error("import: the source has compacted that revision: the remaining keys come "
-                      "from a newer one");
-        else if (end == CLI_EXIT_NOT_FOUND &&
-                 (mirror->invocation->flags->follows || ++losses < LOSSES_MAX))
-            cli_error("import: comparing all keys again");
-        else if (!waits || !cli_exit_is_outage(end))
-            break;
-        end = copy_all(mirror);
+/* CLI_EXIT_NOT_FOUND: the target has lost a lease meanwhile. */
+static enum cli_exit copy_keys(struct mirror *mirror) {
+    const struct cli_copy_source keys = keys_of(mirror);
+    struct cli_copy *copy = &mirror->copy;
+    enum cli_exit end = prepare_copy(mirror, &keys);
+    if (end == CLI_EXIT_OK)
+        end = cli_copy_run(copy, &keys);
+    if (end == CLI_EXIT_OK)
+        end = cli_leases_renew_all(&copy->leases);
+    if (end == CLI_EXIT_OK && copy->leases.lost_count > 0) {
+        cli_error("import: a lease expired on the target during the copy, so keys may be missing");
+        return CLI_EXIT_NOT_FOUND;
     }
-    return end;
+    if (end != CLI_EXIT_OK)
+        return end;
+    mirror->applied = mirror->source.pager.request.range.revision;
+    return cli_leases_revoke_ended(&copy->leases, mirror->applied);
+}
+
+static void print_copy(const struct mirror *mirror) {
+    cli_copy_print(&mirror->copy, mirror->flags->is_json, mirror->applied,
+                   "older versions; the keys' revisions, as each has a new one; users and roles");
+}
+
+static void begin_following(struct mirror *mirror) {
+    take_signals(); /* before the line that tells scripts to go on */
+    print_copy(mirror);
+    if (cli_output_flush())
+        enter(mirror, FOLLOWING);
+    else
+        fail(mirror, CLI_EXIT_ERROR);
+}
+
+static void run_copying(struct mirror *mirror) {
+    bool follows = mirror->flags->follows;
+    enum cli_exit end = copy_keys(mirror);
+    if (end == CLI_EXIT_OK && follows) {
+        begin_following(mirror);
+    } else if (end == CLI_EXIT_OK) {
+        enter(mirror, COMPARING);
+    } else if (end == CLI_EXIT_NOT_FOUND && (follows || ++mirror->loss_count < LOSSES_MAX)) {
+        cli_error("import: comparing all keys again");
+        enter(mirror, COPYING);
+    } else if (take_compaction(mirror) || waits_for(mirror, end)) {
+        enter(mirror, COPYING);
+    } else {
+        fail(mirror, end);
+    }
+}
+
+static void run_comparing(struct mirror *mirror) {
+    const struct cli_copy_source keys = keys_of(mirror);
+    bool follows = mirror->flags->follows;
+    enum cli_exit end = cli_copy_compare(&mirror->copy, &keys);
+    if (end == CLI_EXIT_OK && follows) {
+        /* A batch merges revisions, so the target's revision may have fallen behind. */
+        mirror->copy.raised_revision = 0;
+        end = cli_copy_pass_revision(&mirror->copy, mirror->source.revision);
+    }
+    if (end == CLI_EXIT_OK)
+        enter(mirror, IN_SYNC);
+    else if (take_compaction(mirror) && !PLANTED(compaction_ends_comparison))
+        enter(mirror, follows ? FOLLOWING : COPYING);
+    else
+        fail(mirror, end);
 }
 
 /* ---- Following ------------------------------------------------------------------------------- */
-
-/* What becomes of a key. The lease is held already, unless it has ended. */
-static struct kv_op op_of(const struct mirror *mirror, const struct kv_event *event) {
-    const struct kv_item *item = &event->item;
-    if (event->is_delete)
-        return (struct kv_op){.kind = KV_OP_DELETE, .delete.span.key = item->key};
-    bool has_lease = cli_leases_holds(&mirror->copy.leases, item->lease);
-    return (struct kv_op){.kind = KV_OP_PUT,
-                          .put = {.key = item->key,
-                                  .value = item->value,
-                                  .lease = has_lease ? item->lease : 0}};
-}
 
 /* The changes of one revision take effect together. */
 static enum cli_exit add_revision(struct mirror *mirror, const struct kv_event *events,
                                   size_t count) {
     struct kv_op *ops = calloc(count, sizeof *ops);
     CHECK(ops != NULL);
-    enum cli_exit end = CLI_EXIT_OK;
-    for (size_t i = 0; i < count && end == CLI_EXIT_OK; i++) {
-        end = hold_lease(mirror, events[i].item.lease);
-        ops[i] = op_of(mirror, &events[i]);
-    }
-    if (end == CLI_EXIT_OK)
-        end = cli_batch_add(mirror->copy.batch, ops, count);
+    for (size_t i = 0; i < count; i++)
+        ops[i] = events[i].is_delete
+                     ? (struct kv_op){KV_OP_DELETE, .delete.span.key = events[i].item.key}
+                     : cli_copy_put_of(&mirror->copy, &events[i].item);
+    enum cli_exit end = cli_copy_write(&mirror->copy, ops, count);
     free(ops);
+    mirror->received = events->item.mod_revision;
     return end;
 }
 
+/* While the source is known to be ahead, its responses share a batch. Otherwise a distant target
+ * would get only one change for each round trip. */
 static enum cli_exit apply(struct mirror *mirror, const struct kv_event *events, size_t count) {
-    enum cli_exit end = CLI_EXIT_OK;
-    cli_batch_discard(mirror->copy.batch); /* after a failure, the watch repeats those changes */
+    enum cli_exit end =
+        cli_source_carry_event_leases(&mirror->source, &mirror->copy.leases, events, count);
     for (size_t first = 0, next = 0; first < count && end == CLI_EXIT_OK; first = next) {
         while (next < count && events[next].item.mod_revision == events[first].item.mod_revision)
             next++;
         end = add_revision(mirror, events + first, next - first);
     }
+    bool expects_more =
+        count > 0 && mirror->received < mirror->source.revision && clock_ms() < mirror->poll_at_ms;
+    if (end != CLI_EXIT_OK || expects_more)
+        return end;
+    end = cli_batch_send(mirror->copy.batch);
     if (end == CLI_EXIT_OK)
-        end = cli_batch_send(mirror->copy.batch);
-    if (end == CLI_EXIT_OK && count > 0)
-        mirror->level = events[count - 1].item.mod_revision;
+        mirror->applied = mirror->received;
     return end;
 }
 
-/* Between changes: the leases, the lag, and the signals. */
-static enum cli_exit look_around(struct mirror *mirror) {
-    uint64_t now = clock_ms();
-    bool must_find_last = signals > 0 && mirror->last == 0;
-    bool must_ask = now >= mirror->ask_at_ms || must_find_last;
-    enum cli_exit end = must_ask ? compare_leases(mirror) : CLI_EXIT_OK;
-    if (must_ask)
-        mirror->ask_at_ms = now + ASK_EVERY_MS;
+static enum cli_exit begin_draining(struct mirror *mirror) {
+    enum cli_exit end = cli_source_find_revision(&mirror->source);
     if (end == CLI_EXIT_OK)
-        end = cli_leases_renew(&mirror->copy.leases);
-    if (end == CLI_EXIT_OK && must_find_last)
-        mirror->last = mirror->newest;
-    mirror->is_over =
-        signals > 1 || (end == CLI_EXIT_OK && mirror->last != 0 && mirror->level >= mirror->last);
-    mirror->must_copy |= mirror->copy.leases.has_lost;
-    cli_progress_follow(&mirror->copy.progress, mirror->level, mirror->newest);
-    return end;
+        end = sync_leases(mirror);
+    if (end != CLI_EXIT_OK)
+        return end;
+    mirror->last = mirror->source.revision;
+    enter(mirror, DRAINING);
+    return CLI_EXIT_OK;
 }
 
-static enum status take(void *context, const struct kv_event *events, size_t count,
-                        int64_t revision) {
-    struct mirror *mirror = context;
-    mirror->answers++;
-    if (revision > mirror->newest)
-        mirror->newest = revision;
-    /* An older copy of the source took its place; it would be silent until it is as far. */
-    mirror->must_copy |= revision != 0 && revision < mirror->level;
-    enum cli_exit end = mirror->must_copy ? CLI_EXIT_OK : apply(mirror, events, count);
-    if (end == CLI_EXIT_OK)
-        end = look_around(mirror);
-    /* Ctrl-C does not wait for the cluster. follow() deals with an outage of the source. */
-    bool gives_up = signals > 0 && cli_caller_code(mirror->asker) == RPC_OK;
-    if (end == CLI_EXIT_NOT_FOUND) /* a put named a lease that the cluster has lost */
-        mirror->must_copy = true;
-    else if (gives_up || !cli_exit_is_outage(end))
-        mirror->failed = end;
-    return end == CLI_EXIT_OK && !mirror->is_over && !mirror->must_copy ? STATUS_OK
-                                                                        : STATUS_ABORTED;
+static enum cli_exit poll_source(struct mirror *mirror) {
+    if (mirror->state == FOLLOWING && signals > 0)
+        return begin_draining(mirror);
+    if (clock_ms() < mirror->poll_at_ms)
+        return CLI_EXIT_OK;
+    enum cli_exit end = cli_source_check(&mirror->source);
+    return end == CLI_EXIT_OK ? sync_leases(mirror) : end;
 }
 
-static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
-                    struct rpc_outcome *ret_outcome) {
+/* CLI_EXIT_NOT_FOUND: the target has lost a lease. */
+static enum cli_exit follow(struct mirror *mirror, const struct kv_event *events, size_t count) {
+    struct cli_leases *leases = &mirror->copy.leases;
+    enum cli_exit end = apply(mirror, events, count);
+    if (end == CLI_EXIT_OK)
+        end = poll_source(mirror);
+    if (end == CLI_EXIT_OK)
+        end = cli_leases_revoke_ended(leases, mirror->applied);
+    if (end == CLI_EXIT_OK)
+        end = cli_leases_renew(leases);
+    cli_progress_follow(&mirror->lag, mirror->applied, mirror->source.revision);
+    return end == CLI_EXIT_OK && leases->lost_count > 0 ? CLI_EXIT_NOT_FOUND : end;
+}
+
+static void copy_again(struct mirror *mirror) {
+    enter(mirror, COPYING);
+    cli_error("import: changes were missed: comparing all keys again");
+}
+
+/* The state stays if the watch is to be opened again. */
+static void handle_failure(struct mirror *mirror, enum cli_exit end, bool is_of_source) {
+    if (waits_for(mirror, end))
+        return;
+    if (cli_exit_is_outage(end) && is_of_source)
+        enter(mirror, INTERRUPTED);
+    else if (end == CLI_EXIT_NOT_FOUND)
+        copy_again(mirror);
+    else
+        fail(mirror, end);
+}
+
+/* Also called several times a second without changes. */
+static enum status take_changes(void *context, const struct kv_event *events, size_t count,
+                                int64_t revision) {
     struct mirror *mirror = context;
-    const struct rpc_watch_request all = {.is_prefix = true, .from = mirror->level + 1};
-    uint64_t before = mirror->answers;
-    rpc_client_etcd_watch(client, &all, timeout_ms, take, mirror, ret_outcome);
-    mirror->must_copy |= ret_outcome->code == RPC_OUT_OF_RANGE;
-    if (mirror->must_copy)
-        ret_outcome->code = RPC_OK; /* for this round of attempts */
-    else if (mirror->answers > before)
+    CHECK(is_watching(mirror) && mirror->applied <= mirror->received);
+    mirror->response_count++;
+    if (revision > mirror->source.revision)
+        mirror->source.revision = revision;
+    enum cli_exit end = follow(mirror, events, count);
+    if (end != CLI_EXIT_OK)
+        handle_failure(mirror, end, cli_caller_code(mirror->source.asker) != RPC_OK);
+    else if (signals > 1)
+        enter(mirror, INTERRUPTED);
+    else if (mirror->state == DRAINING && mirror->applied >= mirror->last)
+        enter(mirror, COMPARING);
+    return end == CLI_EXIT_OK && is_watching(mirror) ? STATUS_OK : STATUS_ABORTED;
+}
+
+/* A watch does not show which cluster serves it, so each one begins with a check of its server. */
+static void attempt_watch(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                          struct rpc_outcome *ret_outcome) {
+    struct mirror *mirror = context;
+    if (!cli_source_check_server(&mirror->source, client, timeout_ms, ret_outcome))
+        fail(mirror, CLI_EXIT_ERROR);
+    if (!is_watching(mirror) || ret_outcome->code != RPC_OK)
+        return;
+    cli_batch_discard(mirror->copy.batch); /* this watch repeats those changes */
+    mirror->received = mirror->applied;
+    const struct rpc_watch_request all = {.is_prefix = true, .from = mirror->applied + 1};
+    uint64_t responses_before = mirror->response_count;
+    rpc_client_etcd_watch(client, &all, timeout_ms, take_changes, mirror, ret_outcome);
+    if (is_watching(mirror) && ret_outcome->code == RPC_OUT_OF_RANGE)
+        copy_again(mirror);
+    if (!is_watching(mirror))
+        ret_outcome->code = RPC_OK;
+    else if (mirror->response_count > responses_before)
         (void)cli_watch_resume(ret_outcome);
 }
 
-/* Until it is over, or another copy is needed. A source that is away may come back. */
-static enum cli_exit follow(struct mirror *mirror) {
-    while (mirror->failed == CLI_EXIT_OK && !mirror->is_over && !mirror->must_copy) {
-        enum cli_exit end = cli_caller_read_keys(mirror->source, "import", (struct bytes){0}, true,
-                                                 attempt, mirror);
-        if (end == CLI_EXIT_OK)
-            continue;
-        if (!cli_exit_is_outage(end))
-            mirror->failed = end;
-        mirror->is_over = signals > 0;
-        (void)cli_leases_renew(&mirror->copy.leases); /* if not, the keys are copied again */
-    }
-    cli_progress_close(&mirror->copy.progress);
-    return mirror->failed;
+static void run_watching(struct mirror *mirror) {
+    cli_progress_init(&mirror->lag, "import", NULL, false);
+    enum cli_exit end = cli_caller_read_keys(mirror->source.reader, "import", (struct bytes){0},
+                                             true, attempt_watch, mirror);
+    if (end == CLI_EXIT_OK)
+        return;
+    handle_failure(mirror, end, true);
+    if (is_watching(mirror))
+        (void)cli_leases_renew(&mirror->copy.leases); /* a lost lease leads to another copy */
 }
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
-/* How many keys the source had at the revision that was reached. */
-static enum cli_exit count_keys(struct mirror *mirror, int64_t *ret_count) {
-    const struct kv_request request = {
-        .operation = KV_RANGE,
-        .range = {.span = {.key = kv_smallest_key(), .end = kv_smallest_key()},
-                  .revision = mirror->level,
-                  .is_count_only = true},
-    };
-    struct kv_response response;
-    enum cli_exit end = cli_caller_etcd(mirror->asker, "import", &request, NULL, true, &response);
-    if (end == CLI_EXIT_OK)
-        *ret_count = response.result.count;
-    return end;
-}
-
-static void print_level(const struct mirror *mirror, int64_t key_count) {
-    size_t lease_count = cli_leases_held(&mirror->copy.leases);
-    if (mirror->invocation->flags->is_json)
-        printf("{\"level\":true,\"revision\":%" PRId64 ",\"keys\":%" PRId64 ",\"leases\":%zu}\n",
-               mirror->level, key_count, lease_count);
+static void print_in_sync(const struct mirror *mirror) {
+    if (mirror->flags->follows)
+        cli_copy_print_in_sync(&mirror->copy, mirror->flags->is_json, mirror->applied);
     else
-        printf("level with the source at its revision %" PRId64 ": %" PRId64
-               " keys and %zu leases\n",
-               mirror->level, key_count, lease_count);
+        print_copy(mirror);
 }
 
-/* A batch merges revisions, so the cluster may have fallen behind while it followed. */
-static enum cli_exit pass_last_revision(struct mirror *mirror) {
-    mirror->copy.raised_revision = 0;
-    enum cli_exit end = cli_copy_pass_revision(&mirror->copy, mirror->newest);
-    if (!mirror->invocation->flags->is_json)
-        cli_copy_print_raise(&mirror->copy);
-    return end;
-}
-
-/* Another copy would repair a loss, but may undo the writes of clients that switched early. */
-static enum cli_exit confirm_leases(struct cli_leases *leases) {
-    enum cli_exit end = cli_leases_check(leases);
-    if (end != CLI_EXIT_OK || !leases->has_lost)
-        return end;
-    cli_error("import: a lease expired or was revoked on the target, so keys may be missing: run "
-              "the import again, unless clients already write to the target");
-    return CLI_EXIT_ERROR;
-}
-
-/* What the operator decides the switch by. */
-static enum cli_exit print_end(struct mirror *mirror) {
-    int64_t key_count = 0;
-    if (mirror->last != 0 && mirror->level >= mirror->last) {
-        enum cli_exit end = count_keys(mirror, &key_count);
-        if (end == CLI_EXIT_OK)
-            end = pass_last_revision(mirror);
-        if (end == CLI_EXIT_OK)
-            end = confirm_leases(&mirror->copy.leases);
-        if (end == CLI_EXIT_OK)
-            print_level(mirror, key_count);
-        return end;
-    }
-    if (mirror->invocation->flags->is_json)
-        printf("{\"level\":false,\"revision\":%" PRId64 "}\n", mirror->level);
+static void print_interrupted(const struct mirror *mirror) {
+    if (mirror->flags->is_json)
+        printf("{\"level\":false,\"revision\":%" PRId64 "}\n", mirror->applied);
     else
-        printf("ended at revision %" PRId64 " of the source, which has newer ones\n",
-               mirror->level);
-    return CLI_EXIT_ERROR;
+        printf("ended at revision %" PRId64 " of the source, which may have newer ones; the keys "
+               "were not compared\n",
+               mirror->applied);
 }
 
 static enum cli_exit run(struct mirror *mirror) {
-    bool follows = mirror->invocation->flags->follows;
-    enum cli_exit end = copy_again(mirror, false);
-    if (end != CLI_EXIT_OK || !follows)
-        return end;
-    take_signals();
-    while (end == CLI_EXIT_OK && !mirror->is_over) {
-        end = follow(mirror);
-        if (end != CLI_EXIT_OK || !mirror->must_copy)
-            continue;
-        cli_error("import: changes were missed: comparing all keys again");
-        end = copy_again(mirror, true);
+    for (;;) {
+        switch (mirror->state) {
+        case COPYING: run_copying(mirror); break;
+        case FOLLOWING:
+        case DRAINING: run_watching(mirror); break;
+        case COMPARING: run_comparing(mirror); break;
+        case IN_SYNC: print_in_sync(mirror); return CLI_EXIT_OK;
+        case INTERRUPTED: print_interrupted(mirror); return CLI_EXIT_ERROR;
+        case FAILED: return mirror->failure;
+        }
     }
-    return end == CLI_EXIT_OK ? print_end(mirror) : end;
 }
 
 static enum cli_exit import_into(void *context, struct cli_caller *caller) {
     struct mirror *mirror = context;
-    struct cli_flags source = *mirror->invocation->flags;
-    source.addresses = source.source;
-    source.user = source.source_user;
-    source.token = "";
-    mirror->source = cli_caller_new_beside(caller, &source);
-    if (mirror->source == NULL)
-        return CLI_EXIT_USAGE;
-    mirror->asker = cli_caller_new_beside(caller, &source);
-    if (source.follows) {
-        cli_caller_set_use(mirror->source, RPC_USE_TRANSFERS);
-        cli_caller_set_use(mirror->asker, RPC_USE_TRANSFERS);
+    enum cli_exit end = CLI_EXIT_USAGE;
+    if (mirror->flags->follows)
         cli_caller_set_use(caller, RPC_USE_TRANSFERS);
-    }
-    enum cli_exit end = cli_copy_init(&mirror->copy, mirror->invocation->flags, caller, "import");
+    if (cli_source_init(&mirror->source, caller, mirror->flags))
+        end = cli_copy_init(&mirror->copy, mirror->flags, caller, "import");
     if (end == CLI_EXIT_OK)
         end = run(mirror);
-    cli_pager_close(&mirror->pager);
     cli_copy_close(&mirror->copy);
-    cli_caller_free(mirror->asker);
-    cli_caller_free(mirror->source);
+    cli_source_close(&mirror->source);
     return end;
 }
 
 enum cli_exit cli_import_etcd(const struct cli_invocation *invocation) {
-    struct mirror mirror = {.invocation = invocation};
+    struct mirror mirror = {.flags = invocation->flags, .state = COPYING};
+    signals = 0;
     return cli_caller_run(invocation->flags, import_into, &mirror);
 }

@@ -30,7 +30,7 @@ static bool has_revision(const struct cli_own_writes *own, int64_t revision) {
                                            sizeof *own->ranges, compare_with_range) != NULL;
 }
 
-static uint64_t hash_of(struct bytes key, struct bytes value) {
+uint64_t cli_own_writes_hash(struct bytes key, struct bytes value) {
     return mix_fnv(mix_bits(mix_fnv(MIX_FNV_BASIS, key)), value);
 }
 
@@ -41,7 +41,7 @@ static bool has_hash(const struct cli_own_writes *own, uint64_t hash) {
     return false;
 }
 
-static void add_hash(struct cli_own_writes *own, uint64_t hash) {
+void cli_own_writes_add_unacknowledged(struct cli_own_writes *own, uint64_t hash) {
     if (has_hash(own, hash))
         return;
     own->hashes = reallocarray(own->hashes, own->hash_count + 1, sizeof *own->hashes);
@@ -49,19 +49,11 @@ static void add_hash(struct cli_own_writes *own, uint64_t hash) {
     own->hashes[own->hash_count++] = hash;
 }
 
-void cli_own_writes_add_batch(void *context, const struct cli_batch *batch,
-                              const struct kv_response *response) {
-    struct cli_own_writes *own = context;
-    if (response != NULL && cli_batch_has_changes(&response->result))
-        cli_own_writes_add_revisions(own, response->revision, response->revision);
-    if (response != NULL && !cli_caller_was_retried(batch->caller))
-        return;
-    /* An attempt without a response may be applied at any time, even after its retry. */
-    for (size_t i = 0; i < batch->op_count; i++)
-        if (batch->ops[i].kind == KV_OP_PUT)
-            add_hash(own, hash_of(batch->ops[i].put.key, batch->ops[i].put.value));
+bool cli_own_writes_is_unacknowledged(const struct cli_own_writes *own,
+                                      const struct kv_item *item) {
+    return has_hash(own, cli_own_writes_hash(item->key, item->value));
 }
 
 bool cli_own_writes_include(const struct cli_own_writes *own, const struct kv_item *item) {
-    return has_revision(own, item->mod_revision) || has_hash(own, hash_of(item->key, item->value));
+    return has_revision(own, item->mod_revision) || cli_own_writes_is_unacknowledged(own, item);
 }

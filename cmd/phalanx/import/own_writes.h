@@ -3,7 +3,7 @@
 #ifndef PHALANX_CLI_OWN_WRITES_H
 #define PHALANX_CLI_OWN_WRITES_H
 
-#include "phalanx/client/batch.h"
+#include "kv/kv.h"
 
 struct cli_revision_range {
     int64_t first;
@@ -23,9 +23,12 @@ void cli_own_writes_close(struct cli_own_writes *own);
 /* Claims these revisions of the target. Calls come in ascending order. */
 void cli_own_writes_add_revisions(struct cli_own_writes *own, int64_t first, int64_t last);
 
-/* Claims what a batch has written. The context is a struct cli_own_writes. */
-cli_batch_observer cli_own_writes_add_batch;
+/* Claims a put that got no response. It may have been applied at any revision. */
+uint64_t cli_own_writes_hash(struct bytes key, struct bytes value);
+void cli_own_writes_add_unacknowledged(struct cli_own_writes *own, uint64_t hash);
 
+/* Whether the import wrote this item; and whether a put without a response may have done so. */
 bool cli_own_writes_include(const struct cli_own_writes *own, const struct kv_item *item);
+bool cli_own_writes_is_unacknowledged(const struct cli_own_writes *own, const struct kv_item *item);
 
 #endif

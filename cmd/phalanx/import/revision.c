@@ -39,10 +39,11 @@ static enum cli_exit read_header(struct cli_copy *copy, struct cli_caller *calle
     return end == CLI_EXIT_OK ? cli_batch_check_cluster(copy->batch, ret_header) : end;
 }
 
-/* A request of the reader would free the page that a running copy compares. */
+/* The two callers may be connected to different servers. */
 enum cli_exit cli_copy_check_cluster(struct cli_copy *copy) {
     struct kv_response response;
-    return read_header(copy, copy->batch->caller, &response);
+    enum cli_exit end = read_header(copy, copy->batch->caller, &response);
+    return end == CLI_EXIT_OK ? read_header(copy, copy->reader, &response) : end;
 }
 
 enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision) {
