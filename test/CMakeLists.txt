@@ -84,6 +84,7 @@ add_subdirectory(mesh)
 add_subdirectory(gossip)
 add_subdirectory(members)
 add_subdirectory(admission)
+add_subdirectory(import)
 add_subdirectory(planted)
 add_subdirectory(foreign/robustness EXCLUDE_FROM_ALL)
 
