@@ -220,6 +220,7 @@ sim: build ## simulate 10,000 seeded clusters with crashes, partitions and disk 
 	  'members-sim --links --seeds $(SEEDS)' \
 	  'members-sim --lag --seeds $(SEEDS)' \
 	  'members-sim --space --seeds $(SEEDS)' \
+	  'import-sim --seeds $(SEEDS)' \
 	  'gossip-sim --seeds $(SEEDS)' \
 	  'gossip-sim --calm 10 --seeds 1..50' \
 	  | $(TWO_AT_A_TIME)

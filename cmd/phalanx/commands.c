@@ -242,7 +242,8 @@ const struct cli_command cli_commands[] = {
      "the keys come from a running etcd. -follow then mirrors its changes until Ctrl-C, which is\n"
      "the moment to switch over. The newest version of each key is imported, with its lease. If\n"
      "the cluster has other keys, give -merge or -replace. An interrupted import can be run\n"
-     "again. Both use etcd's API, so this works in either direction.\n"
+     "again. Both use etcd's API, so this works in either direction, and both end by comparing\n"
+     "all keys and leases: exit status 0 means that the copy is right.\n"
      "FILE or stdin may also be the output of `phalanx export`: lines of key, tab and value, or\n"
      "JSON. After a failure, the keys before the reported line are stored.\n"
      "A put may be retried, so no other client should write the same keys during the import.",

@@ -7,7 +7,7 @@
 
 set(computing "^(sim|bootstrap|gossip|members|planted|model|style|check)/")
 set(waiting backup_upkeep cli_events cli_fleet cli_return cluster_disk copies cpu_shortage divergence
-  import_leases lineage lost_cluster member_lifecycle membership mesh_view monitor ok_to_stop partition
+  lineage lost_cluster member_lifecycle membership mesh_view monitor ok_to_stop partition
   readiness rebuild restore_cluster space_alerts stream_permissions tokens)
 
 # The long tests, longest first, so that none of them runs alone at the end.
