@@ -108,17 +108,19 @@ def sigterm_ends_each_command_and_releases_what_it_holds(story):
 
 @test
 def the_stop_signal_of_an_image_ends_a_job_or_a_waiter(story):
-    """Those of httpd, HAProxy and systemd."""
+    """Those of httpd, HAProxy and systemd. The first may be a resize, so a waiter stays."""
     sh = Shell(story.server().start().address)
     for number in (signal.SIGWINCH, signal.SIGUSR1, signal.SIGRTMIN + 3):
         job = ("--", "sh", "-c", f"trap 'exit 7' {number:d}; echo started; while sleep 0.1; do :; done")
         holder = Container(story, sh.address, "lock", "held", "-ttl", "1h", *job)
         holder.enter("", "started")
-        waiter = Container(story, sh.address, "lock", "held", "-ttl", "1h", *job)
-        waiter.enter("", "waiting")
-        for container, status in ((waiter, 128 + number), (holder, 7)):
-            os.kill(container.first, number)
-            expect(container.status() == status, number, container.returncode)
+        if number != signal.SIGWINCH:
+            waiter = Container(story, sh.address, "lock", "held", "-ttl", "1h", *job)
+            waiter.enter("", "waiting")
+            os.kill(waiter.first, number)
+            expect(waiter.status() == 128 + number, number, waiter.returncode)
+        os.kill(holder.first, number)
+        expect(holder.status() == 7, number, holder.returncode)
         expect(not sh.ok("scan", "-prefix", "held/"), number)
 
 
@@ -132,6 +134,7 @@ def a_resized_terminal_ends_neither_a_waiter_nor_background_work(story):
     waiter.enter("", "waiting")
     for container in (holder, waiter):
         termios.tcsetwinsize(container.terminal, (30, 100))
+        os.kill(container.first, signal.SIGWINCH)  # `docker run` also forwards the one that it gets
     expect(len(sh.ok("scan", "-prefix", "held/").splitlines()) == 2)
     holder.enter("\n", "finished")
     expect(holder.status() == waiter.status() == 0, holder.returncode, waiter.returncode)

@@ -155,18 +155,23 @@ static bool has_reached_job(const siginfo_t *info) {
            (number == SIGINT || number == SIGQUIT || (number == SIGHUP && getsid(0) != getpid()));
 }
 
-/* Without a job, these signals are harmless, unless they come from the first process of a container
- * or host, which sends a service its stop signal. */
+/* SIGWINCH stops Apache, but `docker run` also sends it for a resized terminal. So only a running
+ * command may act on the signals that are ignored by default. A terminal signals it directly. */
+static bool is_mere_notice(const struct cli_keeper *keeper, const siginfo_t *info) {
+    bool has_command = keeper->job != NULL && !cli_job_is_lingering(keeper->job);
+    return (info->si_signo == SIGWINCH || info->si_signo == SIGURG) &&
+           (!has_command || info->si_code == SI_KERNEL);
+}
+
+/* Without a job, SIGUSR1 is harmless, unless it comes from the first process of a container or
+ * host, which sends a service its stop signal. */
 static bool ends_without_job(const siginfo_t *info) {
-    int number = info->si_signo;
-    bool is_harmless = number == SIGUSR1 || number == SIGWINCH || number == SIGURG;
-    return !is_harmless || info->si_pid == 1;
+    return info->si_signo != SIGUSR1 || info->si_pid == 1;
 }
 
 static void take_signal(struct cli_keeper *keeper, const siginfo_t *info) {
     int number = info->si_signo;
-    bool is_terminal_resize = number == SIGWINCH && info->si_code == SI_KERNEL;
-    if (ignores(keeper, number) || is_terminal_resize)
+    if (ignores(keeper, number) || is_mere_notice(keeper, info))
         return;
     if (keeper->job != NULL && cli_job_has_ended(keeper->job))
         finish_job(keeper);
