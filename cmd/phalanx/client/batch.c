@@ -6,8 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The servers take so many operations in one list. In lists of lists it is half of that in each. */
-#define LIST_MAX (2 * CLI_BATCH_LIST_OPS)
 _Static_assert(CLI_BATCH_OPS_MAX == CLI_BATCH_LIST_OPS * CLI_BATCH_LIST_OPS,
                "two levels are enough");
 _Static_assert(CLI_BATCH_GUARDED_MAX + CLI_BATCH_LIST_OPS <= CLI_BATCH_OPS_MAX,
@@ -145,7 +143,7 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
                    batch->sent);
     struct kv_op lists[CLI_BATCH_LIST_OPS];
     struct kv_txn txn = {.success = batch->ops, .success_count = batch->op_count};
-    if (batch->op_count > LIST_MAX)
+    if (batch->op_count > CLI_BATCH_FLAT_MAX)
         txn = cli_batch_nest(batch->ops, batch->op_count, lists);
     enum cli_exit end = batch->sender(batch->sender_context, command, &txn);
     if (end == CLI_EXIT_OK) {
@@ -177,7 +175,8 @@ static bool has_queued(const struct kv_op *ops, size_t count) {
 static bool fits(const struct cli_batch *batch, const struct kv_op *ops, size_t count) {
     if (batch->op_count == 0)
         return true;
-    if (batch->op_count + count > LIST_MAX || batch->bytes + bytes_in(ops, count) > BYTES_USUAL ||
+    if (batch->op_count + count > CLI_BATCH_FLAT_MAX ||
+        batch->bytes + bytes_in(ops, count) > BYTES_USUAL ||
         (batch->has_queued && has_queued(ops, count)))
         return false;
     for (size_t i = 0; i < count; i++)

@@ -9,7 +9,8 @@
 #define CLI_BATCH_OPS_MAX ((size_t)4096)
 
 /* The servers take 128 operations in a list, and count the lists around it too. */
-#define CLI_BATCH_LIST_OPS ((size_t)64)
+#define CLI_BATCH_FLAT_MAX ((size_t)128)
+#define CLI_BATCH_LIST_OPS (CLI_BATCH_FLAT_MAX / 2)
 
 /* What one transaction may change if each change has a guard, in a nested transaction of its
  * own. */

@@ -42,11 +42,12 @@ static enum cli_exit has_lease_ended(const struct cli_copy *copy,
 static enum cli_exit compare_key(const struct cli_walk *walk) {
     struct cli_copy *copy = walk->copy;
     CHECK(walk->wanted != NULL || walk->found != NULL);
-    if (cli_walk_is_equal(walk) || cli_walk_keep(walk))
-        return CLI_EXIT_OK;
+    enum cli_exit end = cli_walk_carry_lease(walk);
+    if (end != CLI_EXIT_OK || cli_walk_is_equal(walk) || cli_walk_keep(walk))
+        return end;
     if (walk->found == NULL) {
         bool has_ended;
-        enum cli_exit end = has_lease_ended(copy, walk->source, walk->wanted->lease, &has_ended);
+        end = has_lease_ended(copy, walk->source, walk->wanted->lease, &has_ended);
         return end != CLI_EXIT_OK || has_ended ? end : report_key(walk);
     }
     bool is_late_attempt = cli_own_writes_is_unacknowledged(&copy->own, walk->found);

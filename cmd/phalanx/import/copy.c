@@ -122,14 +122,6 @@ static void close_places(struct places *places) {
 
 /* ---- Copying --------------------------------------------------------------------------------- */
 
-static enum cli_exit carry_lease(const struct cli_walk *walk) {
-    const struct kv_item *item = walk->wanted;
-    if (item == NULL || item->lease == 0 || walk->source->carry_lease == NULL ||
-        cli_leases_carries(&walk->copy->leases, item->lease))
-        return CLI_EXIT_OK;
-    return walk->source->carry_lease(walk->source->context, item);
-}
-
 static enum cli_exit correct(const struct cli_walk *walk, struct places *places) {
     struct cli_copy *copy = walk->copy;
     if (copy->mode == CLI_COPY_ALONE && walk->found != NULL && walk->wanted != NULL &&
@@ -150,7 +142,7 @@ static enum cli_exit correct(const struct cli_walk *walk, struct places *places)
 
 static enum cli_exit copy_key(const struct cli_walk *walk, struct places *places) {
     struct cli_copy *copy = walk->copy;
-    enum cli_exit end = carry_lease(walk);
+    enum cli_exit end = cli_walk_carry_lease(walk);
     if (end != CLI_EXIT_OK || cli_walk_keep(walk))
         return end;
     if (!cli_walk_is_equal(walk))

@@ -17,7 +17,7 @@ struct cli_copy_source {
     /* The next one in order, borrowed until the next call; NULL: there is none. */
     enum cli_exit (*next)(void *context, const struct kv_item **ret_item);
     /* These two are NULL if the source's leases cannot change. The first is called before an item
-     * is copied whose lease is not carried. The second asks for the present state of a lease. */
+     * is copied or compared whose lease is not carried. The second asks for the present state of a lease. */
     enum cli_exit (*carry_lease)(void *context, const struct kv_item *item);
     enum cli_exit (*has_lease_ended)(void *context, int64_t id, bool *ret_has_ended);
 };

@@ -56,13 +56,14 @@ static struct kv_compare is_witness_unchanged(const struct cli_guard *guard) {
 }
 
 static size_t make_conditions(const struct cli_guard *guard,
-                              struct kv_compare ret_compares[static CLI_BATCH_LIST_OPS]) {
+                              struct kv_compare ret_compares[static CLI_BATCH_FLAT_MAX]) {
     const struct cli_batch *batch = guard->batch;
     if (guard->witness.len > 0) {
         ret_compares[0] = is_witness_unchanged(guard);
         return 1;
     }
-    size_t count = least(batch->op_count, CLI_BATCH_LIST_OPS);
+    /* A larger batch is nested, which leaves space for the conditions of only some keys. */
+    size_t count = batch->op_count <= CLI_BATCH_FLAT_MAX ? batch->op_count : CLI_BATCH_LIST_OPS;
     for (size_t i = 0; i < count; i++)
         ret_compares[i] = (struct kv_compare){.span.key = cli_batch_key_of(&batch->ops[i]),
                                               .target = KV_COMPARE_MOD,
@@ -127,7 +128,7 @@ static void note_open_attempt(struct cli_guard *guard) {
 
 static struct commit try_batch(struct cli_guard *guard, const char *command, struct kv_txn txn,
                                bool has_conditions) {
-    struct kv_compare compares[CLI_BATCH_LIST_OPS];
+    struct kv_compare compares[CLI_BATCH_FLAT_MAX];
     if (has_conditions && !PLANTED(no_condition)) {
         txn.compares = compares;
         txn.compare_count = make_conditions(guard, compares);

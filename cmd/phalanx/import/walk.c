@@ -48,6 +48,14 @@ enum cli_exit cli_walk_close(struct cli_walk *walk) {
     return walk->end;
 }
 
+enum cli_exit cli_walk_carry_lease(const struct cli_walk *walk) {
+    const struct kv_item *item = walk->wanted;
+    if (item == NULL || item->lease == 0 || walk->source->carry_lease == NULL ||
+        cli_leases_carries(&walk->copy->leases, item->lease))
+        return CLI_EXIT_OK;
+    return walk->source->carry_lease(walk->source->context, item);
+}
+
 bool cli_walk_is_equal(const struct cli_walk *walk) {
     return walk->wanted != NULL && walk->found != NULL &&
            bytes_equal(walk->wanted->value, walk->found->value) &&

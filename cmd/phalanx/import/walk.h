@@ -25,6 +25,10 @@ bool cli_walk_next(struct cli_walk *walk);
 /* Returns `end`. */
 enum cli_exit cli_walk_close(struct cli_walk *walk);
 
+/* Holds the lease of the current key, if that is new. Call it before the functions below, which
+ * ignore a lease that is not carried. As cli_caller_etcd(). */
+enum cli_exit cli_walk_carry_lease(const struct cli_walk *walk);
+
 /* Whether both sides have the current key, with the same value and lease. */
 bool cli_walk_is_equal(const struct cli_walk *walk);
 /* Whether only the target has the current key, and the mode keeps it. Then this counts it. */
