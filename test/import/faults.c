@@ -227,11 +227,9 @@ void faults_tick(void) {
         strike_if_chosen();
 }
 
-/* A fault at a random time would rarely hit a request. Without -follow, only a write of the import
- * shows that its comparison is still to come. */
+/* A fault at a random time would rarely hit a request. */
 void faults_after_request(const struct server *server, const struct kv_request *request) {
     bool is_source = server->cluster == world_source();
-    world.has_import_written |= request->operation == KV_TXN;
     if (faults_hit(is_source ? FAULT_SOURCE_OUTAGE : FAULT_TARGET_OUTAGE, 3))
         cut_side(is_source ? PORT_SOURCE : PORT_TARGET);
     bool is_switching = !world.follows || world.now_ms >= world.interrupt_at_ms;
@@ -241,6 +239,11 @@ void faults_after_request(const struct server *server, const struct kv_request *
         world.struck |= FAULT_BIT(FAULT_COMPACTION);
         overtake_reader();
     }
-    if (!world.follows && request->operation == KV_TXN && world.now_ms < world.faults_end_at_ms)
+}
+
+/* Without -follow, only a write of the import shows that its comparison is still to come. */
+void faults_after_batch(void) {
+    world.has_import_written = true;
+    if (!world.follows && world.now_ms < world.faults_end_at_ms)
         strike_if_chosen();
 }

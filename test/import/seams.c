@@ -190,6 +190,8 @@ static void call(struct rpc_client *client, const struct kv_request *requests, s
         trace(client, &requests[i], &responses[i], &outcomes[i]);
         sink(context, i, &responses[i], &outcomes[i]);
     }
+    if (txn != NULL && responses[0].result.is_success)
+        faults_after_batch();
     free(responses);
     free(outcomes);
 }

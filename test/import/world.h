@@ -128,6 +128,8 @@ void faults_tick(void);
 bool faults_hit(enum fault fault, uint64_t percent);
 /* Between a request of the CLI and its response. */
 void faults_after_request(const struct server *server, const struct kv_request *request);
+/* The CLI has learned that a transaction was applied. */
+void faults_after_batch(void);
 /* Applies a write later, like a request whose packets are sent again after its retry. */
 void faults_delay(struct cluster *cluster, const struct kv_request *request,
                   const struct kv_txn *txn);
