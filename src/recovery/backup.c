@@ -14,12 +14,6 @@ struct merge {
     bool is_store_down;
 };
 
-static enum status do_without(struct recovery *r) {
-    failure_print(r->failure, "cannot check BACKUP_URL for newer writes: %s",
-                  backup_problem(r->sources->backup));
-    return recovery__loss(r, STATUS_UNAVAILABLE, false, "Try again when the store works");
-}
-
 /* Only the backup has the writes that the lost members acknowledged without these sources. */
 static bool needs_backup(const struct recovery *r) {
     for (size_t i = 0; i < r->sources->count && !r->result.is_complete; i++)
@@ -28,14 +22,30 @@ static bool needs_backup(const struct recovery *r) {
     return false;
 }
 
+/* Turns the failure into a warning. */
+static enum status go_on(struct recovery *r) {
+    recovery__warn(r, "%s", r->failure->text);
+    *r->failure->text = '\0';
+    return STATUS_OK;
+}
+
+static enum status do_without(struct recovery *r) {
+    failure_print(r->failure, "cannot check BACKUP_URL for newer writes: %s",
+                  backup_problem(r->sources->backup));
+    if (r->sources->is_backup_optional && !needs_backup(r))
+        return go_on(r);
+    return recovery__loss(r, STATUS_UNAVAILABLE, false, "Try again when the store works");
+}
+
 enum status recovery__check_missing_backup(struct recovery *r) {
     if (needs_backup(r)) {
         failure_print(r->failure, "this cluster had a continuous backup, which may have newer "
-                                  "writes, but its BACKUP_URL is not set here");
-        return recovery__loss(r, STATUS_PRECONDITION, false, "Add -backup URL");
+                                  "writes, but no usable BACKUP_URL is set here");
+        return recovery__loss(r, STATUS_PRECONDITION, false,
+                              "Add -backup URL, or -backup none if the backup is gone");
     }
     if (!r->result.is_complete)
-        recovery__warn(r, "no backup is read, because BACKUP_URL is not set");
+        recovery__warn(r, "no backup is read, because no usable BACKUP_URL is set");
     return STATUS_OK;
 }
 
@@ -44,13 +54,13 @@ static enum status do_without_cluster(struct recovery *r) {
     uint64_t cluster_id = r->result.info.cluster_id;
     failure_print(r->failure, "BACKUP_URL has no backup of cluster %016" PRIx64 ": check the URL",
                   cluster_id);
+    if (r->sources->is_backup_optional && !needs_backup(r))
+        return go_on(r);
     if (backup_was_used_by(r->sources->backup, r->result.path, cluster_id))
         return recovery__loss(r, STATUS_UNAVAILABLE, false, "Check that it is mounted");
     if (needs_backup(r))
         return recovery__loss(r, STATUS_PRECONDITION, false, "Give the URL that the cluster used");
-    recovery__warn(r, "%s", r->failure->text);
-    *r->failure->text = '\0';
-    return STATUS_OK;
+    return go_on(r);
 }
 
 static enum status compare_logged(void *context, const struct raft_entry *logged) {

@@ -26,6 +26,7 @@ struct recovery_sources {
     uint64_t reserve_bytes; /* in place: what the stores preallocate when they open */
     struct backup_archive *backup; /* adds its entries to data directories; NULL: none */
     bool wants_backup; /* without the backup that a minority's cluster had, writes count as lost */
+    bool is_backup_optional; /* if `backup` is unavailable, only such a minority fails */
     void *context;
     void (*warn)(void *context, const char *text); /* may be NULL */
     void (*progress)(void *context, uint64_t done_bytes,

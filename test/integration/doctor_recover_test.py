@@ -10,6 +10,7 @@ from support import expect, main, test
 from support.backup import KEY, Archive, wait_until_stored
 from support.cluster import STEADY
 from support.divergence import problems
+from support.s3 import Bucket
 from support.shell import Shell
 from support.story import CLI, SANITIZERS, require, wait_until
 
@@ -43,6 +44,16 @@ def keys_in(story, data_dir):
     return {item["key"]: item["value"] for item in Shell(server.address).json("export")["items"]}
 
 
+def on_host(story, settings, *words):
+    """Runs the CLI where the service has these settings."""
+    file = story.directory / "etc/phalanx/phalanx.env"
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+    mounted = [require("unshare"), "--mount", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', file.parents[1]]
+    return subprocess.run([*mounted, CLI, *words], env=SANITIZERS, capture_output=True, text=True, timeout=120,
+                          check=False)
+
+
 @test
 def the_advised_command_applies_the_backup(story):
     survivor, words = lose_the_majority(story, **Archive(story).settings)
@@ -70,15 +81,34 @@ def recover_finds_the_backup_and_its_key_in_the_settings_of_the_host(story):
     settings = Archive(story, BACKUP_KEY=KEY).settings
     survivor, advised = lose_the_majority(story, **settings)
     copy = shutil.copytree(survivor.data_dir, story.directory / "copy")
-    file = story.directory / "etc/phalanx/phalanx.env"
-    file.parent.mkdir(parents=True)
-    file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-    on_host = [require("unshare"), "--mount", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', file.parents[1], CLI]
     for data_dir, words in (survivor.data_dir, advised), (copy, ["recover", copy, "-data-dir", copy]):
-        done = subprocess.run([*on_host, *words], env=SANITIZERS, capture_output=True, text=True, timeout=120,
-                              check=False)
+        done = on_host(story, settings, *words)
         expect(done.returncode == 0 and keys_in(story, data_dir) == KEYS, done)
     expect("reading the backup" in done.stderr, done)
+
+
+@test
+def only_a_minority_fails_without_the_backup_of_the_host(story):
+    bucket, archive = Bucket(story), Archive(story)
+    bucket.refusal = lambda _: (403, "AccessDenied")
+    cluster = story.cluster(3, **STEADY, **archive.settings).start()
+    single = story.server(**archive.settings).start()
+    snapshot, target = story.directory / "saved.snap", story.directory / "target"
+    expect(story.cli("snapshot", "save", snapshot, "-addr", single.address, "-timeout", "60s").status == 0)
+    for node in [*cluster, single]:
+        wait_until((node.data_dir / "backup-origin").exists, 60, "that it knows of the backup")
+    for node in [*cluster, single]:
+        node.kill()
+    first, second, replaced = (node.data_dir for node in cluster)
+    expect(story.cli("recover", snapshot, "-data-dir", replaced, "-replace").status == 0)
+    shutil.rmtree(archive.path)
+    archive.path.mkdir()  # as a mount point
+    for settings in archive.settings, archive.settings | {"BACKUP_KEY_FILE": story.directory / "gone"}, bucket.settings:
+        done = on_host(story, settings, "recover", first, "-data-dir", first)
+        expect(done.returncode == 1 and "-accept-loss" in done.stderr, done)
+        for sources in [first, second], [single.data_dir], [snapshot], [replaced / "aside-1"]:
+            expect((done := on_host(story, settings, "recover", *sources, "-data-dir", target)).returncode == 0, done)
+            shutil.rmtree(target)
 
 
 if __name__ == "__main__":

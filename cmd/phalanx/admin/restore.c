@@ -160,9 +160,10 @@ enum cli_exit cli_run_snapshot_restore(const struct cli_invocation *invocation) 
 }
 
 /* Empty: no URL is known. "none": the operator wants no backup to be read. */
-static const char *find_backup_url(const struct cli_flags *flags) {
+static const char *find_backup_url(const struct cli_flags *flags, bool *ret_is_from_host) {
     const char *url = flags->backup_url ? flags->backup_url : getenv("BACKUP_URL");
-    if (url && *url)
+    *ret_is_from_host = !url || !*url;
+    if (!*ret_is_from_host)
         return url;
     url = cli_host_setting("BACKUP_URL");
     if (*url)
@@ -181,12 +182,16 @@ enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
         target.bump = RECOVERY_BUMP_SAFE;
     cli_sources_init(&s, invocation);
     s.sources.accepts_minority = true;
-    const char *url = find_backup_url(flags);
+    const char *url = find_backup_url(flags, &s.sources.is_backup_optional);
     s.sources.wants_backup = strcmp(url, "none") != 0;
     if (*url && s.sources.wants_backup) {
         cli_host_use_backup(url);
-        if (!cli_sources_open_backup(&s, flags, url))
-            return CLI_USAGE("recover: BACKUP_URL: %s", s.failure.text);
+        if (!cli_sources_open_backup(&s, flags, url)) {
+            if (!s.sources.is_backup_optional)
+                return CLI_USAGE("recover: BACKUP_URL: %s", s.failure.text);
+            cli_error("recover: warning: BACKUP_URL: %s", s.failure.text);
+            s.failure = (struct failure){""};
+        }
     }
     enum cli_exit end = build(invocation, &s, &target);
     backup_close(s.sources.backup);
