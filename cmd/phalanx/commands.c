@@ -70,7 +70,7 @@ const struct cli_command cli_commands[] = {
      "Opens $VISUAL or $EDITOR on a private copy of the value, and writes it back unless somebody\n"
      "has changed the key meanwhile; then it exits with 6. A missing key is created, and a lease\n"
      "stays. A final newline that the value did not have is dropped. Exits with 1 if the editor\n"
-     "fails, or if a JSON object or array is no longer valid.\n"
+     "fails, or if a JSON object, array or string is no longer valid.\n"
      "After any failure your text is kept, and the message says where.",
      1, 1, FLAGS(ASKING, ENCODINGS), cli_run_edit},
     {"delete", "KEY", NULL, "delete a key",

@@ -108,6 +108,11 @@ def keeps_json_valid(story):
     draft.write_text('{"a": 2}\n')
     sh.saves("app/settings", "false", VISUAL=f"cp {draft}")  # as docs/cli.md advises
     expect(sh.ok("get", "app/settings") == b'{"a": 2}')
+    sh.ok("put", "motd", '"hello"')
+    sh.loses_nothing(ERROR, "motd", """echo '"say "hi""' >"$1" """, text=b'"say "hi""\n', says="no longer valid JSON")
+    sh.saves("motd", """echo '"hi"' >"$1" """)
+    sh.ok("put", "motd", '"hello", it said')
+    sh.saves("motd", MINE)
 
 
 @test

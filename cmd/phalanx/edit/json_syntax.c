@@ -119,5 +119,6 @@ bool cli_json_is_valid(struct bytes text, size_t *ret_line) {
 bool cli_json_is_document(struct bytes text) {
     struct bytes rest = text;
     size_t line = 0;
-    return (take_token(&rest, "{") || take_word(&rest, "[")) && cli_json_is_valid(text, &line);
+    skip_space(&rest);
+    return take_one_of(&rest, "{[\"") && cli_json_is_valid(text, &line);
 }

@@ -8,8 +8,8 @@
 /* Whether the text is one JSON value. If not, `ret_line` is the line of the first error, from 1. */
 bool cli_json_is_valid(struct bytes text, size_t *ret_line);
 
-/* Whether the text is a valid object or array. A value such as 8080 or true is valid JSON too, but
- * was probably not meant as such. */
+/* Whether the text is a valid object, array or string. A value such as 8080 or true is valid JSON
+ * too, but was probably not meant as such. */
 bool cli_json_is_document(struct bytes text);
 
 #endif
