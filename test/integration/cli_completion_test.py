@@ -58,7 +58,8 @@ def completes_in(story, name):
                        ("edit o:1/\t", b"o:1/p=2"), ("get o:1/p=\t", b"o:1/p=2"),
                        ("get \\~\t", b"~root"), ("scan -prefix=tw\t", b"-prefix=two words/"),
                        ("delete -- -p\t", b"-prefix"), ("member remove no\t", b"node-1"),
-                       ("backup restore -tim\t", b"-time"), ("snapshot inspect hom\t.", b"home/.")):
+                       ("backup restore -tim\t", b"-time"), ("snapshot inspect hom\t.", b"home/."),
+                       ("backup history o:1/\t", b"o:1/p=2")):
         prompt.completes(keys, word)
     if name != "zsh":  # which also leaves the backslash of the next escape, as it does for files
         prompt.completes("get n/\t", b"n/x")

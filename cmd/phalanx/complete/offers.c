@@ -177,7 +177,7 @@ static void add_arguments(struct cli_offers *offers, struct line *line) {
         add_choices(offers, bytes_of_text(command->choices), ' ');
     else if (islower(name.data[0]))
         add_choices(offers, name, '|');
-    else if (is_one_of(name, " KEY PREFIX START END "))
+    else if (is_one_of(name, " KEY PREFIX START END ") || command->run == cli_run_backup_history)
         cli_offer_keys(offers, &line->flags, line->has_dashes);
     else if (is_one_of(name, " NODE OLD NEW ") && command->run != cli_run_member_add)
         cli_offer_members(offers, &line->flags, member_choice_of(command, position));
