@@ -120,6 +120,19 @@ def a_large_folder_comes_in_pages_and_a_search_says_when_it_stopped(story):
 
 
 @test
+def a_search_leads_to_a_deleted_key_whose_name_is_part_of_another(story):
+    server = start(story, ["app/db", "app/db_pool"])
+    server.client().delete("app/db")
+    tab = open_tab(story, server)
+    tab.fill("#search-text", "app/db_pool")
+    tab.see("#search-note", "1 match")
+    expect(not tab.is_shown("#search-history"), "this key exists")
+    tab.fill("#search-text", "app/db")
+    tab.click("Look for a deleted key of this name", "a")
+    tab.see("#value-note", "deleted in revision 4")
+
+
+@test
 def a_user_sees_and_finds_only_readable_keys(story):
     server = start(story, ["p/1", "p/sub/key", "q/key", "single-key"], BCRYPT_COST=4)
     enable(server.client(), *READER, 'Auth/RoleGrantPermission name:"reader" perm:{key:"single-key"}')

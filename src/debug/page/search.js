@@ -40,14 +40,15 @@ export function createSearch(hasDraft) {
     byId('tree-pane').hidden = search !== null;
     byId('search-pane').hidden = search === null;
     if (search === null) return;
-    const isComplete = !search.isRunning && !search.error && !search.next;
+    const hex = hexOfName(search.text);
+    const isMissing = !search.isRunning && !search.error && !search.entries.some((entry) => entry.key_hex === hex);
     show(search.entries.map(rowOf));
     setText(byId('search-note'), describe(search));
     byId('search-more').hidden = !search.next;
     byId('search-scope').hidden = folder === '';
     setText(byId('search-folder'), nameOfHex(folder));
     // A deleted key is not found, but may still have a history.
-    setAttributes(byId('search-history'), { hidden: !isComplete || search.entries.length > 0, href: keyLink(hexOfName(search.text)) });
+    setAttributes(byId('search-history'), { hidden: !isMissing, href: keyLink(hex) });
   }
 
   async function proceed(current) {
