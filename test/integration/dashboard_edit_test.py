@@ -144,6 +144,7 @@ def conflicts_and_refusals_keep_the_draft_on_the_secure_cluster(story):
     tab.edit("shared/motd", "hello", "bye")
     tab.click("Save")
     tab.see("#editor-problem", 'needs write permission for the key "shared/motd"')
+    expect(not tab.is_shown("#outcome"), "an earlier save is reported beside the refusal")
     tab.click("Back")
     expect(tab.draft() == "bye" and cluster.ok("get", "shared/motd") == "hello")
     tab.click("shop/", "#tree .name")
