@@ -394,6 +394,8 @@ def without_the_flag_the_page_names_the_command(story):
         can_edit = words == ["-edit"]
         expect(tab.is_shown(".for-editing") == can_edit and tab.is_shown("#edit-off") != can_edit, words)
         expect(can_edit or tab.text("#edit-off") == "Read-only. To edit keys, run phalanx dashboard -edit.")
+    tab.open(f"http://127.0.0.1:{story.server().start().debug_port}/#data")
+    tab.see("#data-off", "phalanx dashboard -edit")
     tab.expect_quiet()
 
 
