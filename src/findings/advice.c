@@ -23,10 +23,9 @@ const struct findings_advice findings__advice[] = {
     {"PhalanxSnapshotNoSpace",
      "extend the volume (on Fly.io, `fly volumes extend`), or remove unrelated files and "
      "obsolete aside-N folders from it. Or delete keys (`phalanx du` lists the largest), run "
-     "`phalanx compact REVISION` with the current revision from `phalanx status`, and wait: the "
-     "leader retries by itself. If the member's own old state fills the disk, and `phalanx "
-     "ok-to-stop NAME` succeeds: stop it, delete the folders state* in its data directory (keep "
-     "all other files), and start it again"},
+     "`phalanx compact now`, and wait: the leader retries by itself. If the member's own old "
+     "state fills the disk, and `phalanx ok-to-stop NAME` succeeds: stop it, delete the folders "
+     "state* in its data directory (keep all other files), and start it again"},
     {"PhalanxDamage",
      "let the node repair itself. If the corruption recurs, replace the disk, but only while "
      "`phalanx ok-to-stop NAME` succeeds"},
@@ -98,13 +97,11 @@ const struct findings_advice findings__advice[] = {
     {"PhalanxDiskLow",
      "extend the volume (on Fly.io, `fly volumes extend`), or remove unrelated files and "
      "obsolete aside-N folders from it. Or delete keys (`phalanx du` lists the largest), run "
-     "`phalanx compact REVISION` with the current revision from `phalanx status`, and then "
-     "`phalanx defrag`"},
+     "`phalanx compact now`, and then `phalanx defrag`"},
     {"PhalanxNoRepairSpace",
      "extend the volume (on Fly.io, `fly volumes extend`), or remove unrelated files and "
      "obsolete aside-N folders from it. Or delete keys (`phalanx du` lists the largest), run "
-     "`phalanx compact REVISION` with the current revision from `phalanx status`, and then "
-     "`phalanx defrag`"},
+     "`phalanx compact now`, and then `phalanx defrag`"},
     {"PhalanxHistoryShortened",
      "add disk space or raise STATE_MAX_MB"},
     {"PhalanxDiskFills",

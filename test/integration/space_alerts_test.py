@@ -28,9 +28,9 @@ def follow_advice(story, leader, problem):
         done = story.cli(*words, "-addr", leader.address, "-timeout", "60s")
         expect(done.status == 0, words, done)
 
-    expect("delete keys" in problem["action"] and "`phalanx compact REVISION`" in problem["action"], problem)
+    expect("delete keys" in problem["action"] and "`phalanx compact now`" in problem["action"], problem)
     run("del", "-prefix", "large/")
-    run("compact", leader.client().current_status().revision)
+    run("compact", "now")
     if "`phalanx defrag`" in problem["action"]:
         run("defrag")
 

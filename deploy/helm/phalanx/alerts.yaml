@@ -70,10 +70,9 @@ groups:
           description: >-
             A member cannot catch up, because its disk has no space for a snapshot. Action: extend the volume (on
             Fly.io, `fly volumes extend`), or remove unrelated files and obsolete aside-N folders from it. Or delete
-            keys (`phalanx du` lists the largest), run `phalanx compact REVISION` with the current revision from
-            `phalanx status`, and wait: the leader retries by itself. If the member's own old state fills the disk, and
-            `phalanx ok-to-stop NAME` succeeds: stop it, delete the folders state* in its data directory (keep all other
-            files), and start it again.
+            keys (`phalanx du` lists the largest), run `phalanx compact now`, and wait: the leader retries by itself. If
+            the member's own old state fills the disk, and `phalanx ok-to-stop NAME` succeeds: stop it, delete the
+            folders state* in its data directory (keep all other files), and start it again.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxsnapshotnospace
       - alert: PhalanxDamage
         expr: increase(phalanx_store_damaged_records[1h]) > 0
@@ -310,8 +309,7 @@ groups:
           description: >-
             The disk is 90% full, with less than 5 GB free. Action: extend the volume (on Fly.io, `fly volumes extend`),
             or remove unrelated files and obsolete aside-N folders from it. Or delete keys (`phalanx du` lists the
-            largest), run `phalanx compact REVISION` with the current revision from `phalanx status`, and then `phalanx
-            defrag`.
+            largest), run `phalanx compact now`, and then `phalanx defrag`.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxdisklow
       - alert: PhalanxNoRepairSpace
         expr: phalanx_disk_copy_missing_bytes > 0
@@ -322,8 +320,8 @@ groups:
           description: >-
             A second copy of the state no longer fits on the disk, so a snapshot, a restore or a defragmentation would
             fail. Action: extend the volume (on Fly.io, `fly volumes extend`), or remove unrelated files and obsolete
-            aside-N folders from it. Or delete keys (`phalanx du` lists the largest), run `phalanx compact REVISION`
-            with the current revision from `phalanx status`, and then `phalanx defrag`.
+            aside-N folders from it. Or delete keys (`phalanx du` lists the largest), run `phalanx compact now`, and
+            then `phalanx defrag`.
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxnorepairspace
       - alert: PhalanxHistoryShortened
         expr: increase(phalanx_early_compactions_total[1h]) > 0
