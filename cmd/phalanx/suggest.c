@@ -121,7 +121,7 @@ static bool are_slips(const char *name, const char *const *words, size_t count) 
            is_slip(words[1], strlen(words[1]), name + len + 1, strlen(name + len + 1));
 }
 
-/* The argument of these commands is a folder, or a pattern such as conf*, which `ls` does not take. */
+/* The argument of these commands is a folder, or a pattern that `ls` does not take. */
 static const char *suggest_listing(const char *const *words, size_t count) {
     static const char *const listings[] = {"list", "keys", "kv ls", "kv list"};
     static char line[128];

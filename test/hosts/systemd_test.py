@@ -58,7 +58,7 @@ def keep_the_keys_from_others(host):
 
 
 def recover_without_the_bucket(host, bucket):
-    """The settings file supplies the URL and the credentials, and only the operator decides to do without the backup."""
+    """The settings file supplies the URL and the credentials, and only the operator may skip the backup."""
     bucket.refusal = lambda _: (403, "AccessDenied")
     recipe = printed("Quorum loss")
     expect("AccessDenied" in host.run(f"! ({recipe}) 2>&1"))

@@ -60,7 +60,7 @@ void applications_tick(void) {
         if (has_owner(id) && source->leases[id].ends_at_ms <= world.now_ms + 500)
             source->leases[id].ends_at_ms =
                 world.now_ms + (uint64_t)source->leases[id].ttl_s * 1000;
-    /* Writes would raise the revision of an emptied source, which then looks like a restored one. */
+    /* Writes would raise an emptied source's revision, and make it look like a restored one. */
     if (world.now_ms < world.writes_end_at_ms && !(world.struck & FAULTS_OF_LOST_SOURCE) &&
         world_happens_every(500))
         applications_write();

@@ -99,8 +99,8 @@ void faults_delay(struct cluster *cluster, const struct kv_request *request,
     }
 }
 
-/* A limit that docs/design/recovery.md states: an attempt without a witness, whose keys have all been
- * deleted, brings them back if it arrives after the comparison. */
+/* A limit that docs/design/recovery.md states: an attempt without a witness, whose keys have all
+ * been deleted, brings them back if it arrives after the comparison. */
 static bool is_beyond_guard(const struct delayed *slot) {
     bool may_have_compared = !world.follows || world.now_ms >= world.interrupt_at_ms;
     for (size_t i = 0; i < slot->key_count; i++)
@@ -109,7 +109,7 @@ static bool is_beyond_guard(const struct delayed *slot) {
     return may_have_compared && slot->key_count > 0;
 }
 
-/* The other limit: a late grant of a lease that has expired hides that loss until the comparison. */
+/* The other limit: a late grant of an expired lease hides that loss until the comparison. */
 static bool hides_lost_lease(const struct delayed *slot) {
     const struct lease_timer *timer = &slot->cluster->leases[slot->request.lease];
     return slot->request.operation == KV_LEASE_GRANT && timer->ttl_s == 0 &&

@@ -242,7 +242,8 @@ bool __wrap_rpc_client_is_serving(struct rpc_client *client, uint64_t timeout_ms
 
 /* ---- Watches --------------------------------------------------------------------------------- */
 
-/* Hands the changes from `*from` on to the sink: one revision, or all. False: the watch has ended. */
+/* Hands the changes from `*from` on to the sink: one revision, or all.
+ * False: the watch has ended. */
 static bool send_changes(const struct cluster *cluster, int64_t *from, rpc_watch_sink *sink,
                          void *context, struct rpc_outcome *ret_outcome) {
     const struct kv_event *borrowed = NULL;

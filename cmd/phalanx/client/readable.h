@@ -15,8 +15,8 @@ struct cli_readable {
     struct arena memory;
 };
 
-/* `denial` is cli_caller_failure() after a denied request. It names the user, whom the CLI does not know if it
- * has a token or a certificate. Returns as cli_caller_auth(). */
+/* `denial` is cli_caller_failure() after a denied request. It names the user, whom the CLI does
+ * not know if it has a token or a certificate. Returns as cli_caller_auth(). */
 enum cli_exit cli_readable_find(struct cli_readable *readable, struct cli_caller *caller,
                                 const char *command, const char *denial);
 void cli_readable_close(struct cli_readable *readable);

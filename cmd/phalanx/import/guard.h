@@ -1,13 +1,14 @@
 /* Keeps an attempt of a batch that arrives late from undoing newer writes.
  *
  * etcd's API has no request IDs, so an attempt without a response can still be applied after its
- * retry, or after the import has exited. Each batch therefore has the condition that one copied key,
- * the witness, still has a known revision. After an attempt without a response, the import puts the
- * witness again, with the same value. A revision never returns, so that attempt can no longer apply.
+ * retry, or after the import has exited. Each batch therefore has the condition that one copied
+ * key, the witness, still has a known revision. After an attempt without a response, the import
+ * puts the witness again, with the same value. A revision never returns, so that attempt can no
+ * longer apply.
  *
- * Without a witness, as in the first batch, the condition is that the batch's own keys have not been
- * written since it was sent. That holds again once all of them are deleted, so such an attempt can
- * bring back deleted keys. The comparison repairs that, if the attempt arrives before it. */
+ * Without a witness, as in the first batch, the condition is that the batch's own keys have not
+ * been written since it was sent. That holds again once all of them are deleted, so such an attempt
+ * can bring back deleted keys. The comparison repairs that, if the attempt arrives before it. */
 #ifndef PHALANX_CLI_GUARD_H
 #define PHALANX_CLI_GUARD_H
 
