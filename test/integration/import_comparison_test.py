@@ -7,6 +7,7 @@ import signal
 from support import bulk, expect, main, test
 from support.background import Background
 from support.etcd_member import Member, initial_cluster
+from support.proto import etcd_kv
 from support.relay import Relay
 from support.shell import ERROR, OK, PRECONDITION, Shell
 from support.story import wait_until
@@ -149,6 +150,44 @@ def the_comparison_repairs_what_a_late_first_batch_brings_back(story):
     expect(migration.target.ok("export") == b"a\t1\nb\t1\nc\t1\n", "it was applied")
     migration.switch(OK)
     migration.expect_equal()
+
+
+class CompactingSource(Relay):
+    """A busy source that compacts its history whenever a comparison begins to read it."""
+
+    def __init__(self, story, before_second_comparison):
+        self.member = Member(story, "source")
+        self.member.run(initial_cluster=initial_cluster(self.member))
+        self.shell, self.before, self.compactions = Shell(self.member.address), before_second_comparison, 0
+        wait_until(lambda: self.shell("export")[0] == OK, 60, "the source")
+        for key in b"a", b"b":
+            bulk.call(self.member.client(), "Put", key=key, value=b"1")
+        super().__init__(story, self.member.address, None)
+
+    def service(self, details):
+        forward = super().service(details).unary_unary
+
+        def compact_first(request, context):
+            # With less than a page of keys, only the comparison names a revision.
+            if details.method.endswith("/Range") and etcd_kv.RangeRequest.FromString(request).revision:
+                self.compactions += 1
+                if self.compactions == 2:
+                    self.before()
+                revision = bulk.call(self.member.client(), "Put", key=b"a", value=b"1").header.revision
+                bulk.call(self.member.client(), "Compact", revision=revision)
+            return forward(request, context)
+        return grpc.unary_unary_rpc_method_handler(compact_first)
+
+
+@test
+def a_copy_ends_although_the_source_compacts_before_each_comparison(story):
+    for change, copies, kept in (("put", "own", "1"), 2, b"own\t1\n"), (("delete", "b"), 3, b""):
+        target = Shell(story.server().start().address)
+        source = CompactingSource(story, lambda target=target, change=change: target.ok(*change))
+        importing = Background(story, target.address, "import", "-source", source.address)
+        wait_until(lambda: importing.poll() is not None or source.compactions > copies, 60, "the import")  # noqa: B023
+        expect(source.compactions == copies and importing.wait() == OK, importing.output())
+        expect("2 keys" in importing.output() and target.ok("export") == b"a\t1\nb\t1\n" + kept, importing.output())
 
 
 @test

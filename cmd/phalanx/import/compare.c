@@ -106,3 +106,40 @@ enum cli_exit cli_copy_compare(struct cli_copy *copy, const struct cli_copy_sour
     }
     return end == CLI_EXIT_OK ? compare_leases(copy, source) : end;
 }
+
+/* ---- Without the source's keys --------------------------------------------------------------- */
+
+static void rewind_nothing(void *context) {
+    (void)context;
+}
+
+static enum cli_exit next_of_nothing(void *context, const struct kv_item **ret_item) {
+    (void)context;
+    *ret_item = NULL;
+    return CLI_EXIT_OK;
+}
+
+enum cli_exit cli_copy_compare_checksums(struct cli_copy *copy,
+                                         const struct cli_copy_source *source, bool *ret_is_equal) {
+    const struct cli_copy_source nothing = {.rewind = rewind_nothing, .next = next_of_nothing};
+    const struct cli_checksums *checksums = &copy->checksums;
+    size_t matched = 0;
+    bool has_wrong_key = false;
+    struct cli_walk walk;
+    cli_progress_init(&copy->progress, "import: comparing", "keys", false);
+    cli_walk_open(&walk, copy, &nothing);
+    while (!has_wrong_key && cli_walk_next(&walk)) {
+        const struct kv_item *item = walk.found;
+        cli_progress_add(&copy->progress, 1, item->key.len + item->value.len);
+        if (matched < checksums->count &&
+            checksums->list[matched] == cli_copy_checksum(item->key, item->value, item->lease))
+            matched++;
+        else
+            has_wrong_key = !cli_walk_keep(&walk);
+    }
+    enum cli_exit end = cli_walk_close(&walk);
+    cli_progress_close(&copy->progress);
+    copy->source_count = checksums->count;
+    *ret_is_equal = !has_wrong_key && matched == checksums->count;
+    return end == CLI_EXIT_OK && *ret_is_equal ? compare_leases(copy, source) : end;
+}

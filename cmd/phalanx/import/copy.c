@@ -28,6 +28,7 @@ void cli_copy_close(struct cli_copy *copy) {
     cli_leases_close(&copy->leases);
     cli_guard_close(&copy->guard);
     cli_own_writes_close(&copy->own);
+    free(copy->checksums.list);
     cli_batch_free(copy->batch);
     cli_caller_free(copy->reader);
 }
@@ -140,11 +141,29 @@ static enum cli_exit correct(const struct cli_walk *walk, struct places *places)
     return CLI_EXIT_OK;
 }
 
+uint64_t cli_copy_checksum(struct bytes key, struct bytes value, int64_t lease) {
+    return cli_own_writes_hash(key, value) ^ (uint64_t)lease;
+}
+
+static void add_checksum(struct cli_copy *copy, const struct kv_item *item) {
+    struct cli_checksums *checksums = &copy->checksums;
+    if (checksums->count == checksums->capacity) {
+        checksums->capacity = checksums->capacity == 0 ? 64 : 2 * checksums->capacity;
+        checksums->list =
+            reallocarray(checksums->list, checksums->capacity, sizeof *checksums->list);
+        CHECK(checksums->list != NULL);
+    }
+    checksums->list[checksums->count++] =
+        cli_copy_checksum(item->key, item->value, cli_copy_put_of(copy, item).put.lease);
+}
+
 static enum cli_exit copy_key(const struct cli_walk *walk, struct places *places) {
     struct cli_copy *copy = walk->copy;
     enum cli_exit end = cli_walk_carry_lease(walk);
     if (end != CLI_EXIT_OK || cli_walk_keep(walk))
         return end;
+    if (walk->wanted != NULL)
+        add_checksum(copy, walk->wanted);
     if (!cli_walk_is_equal(walk))
         return correct(walk, places);
     copy->present_count++;
@@ -157,6 +176,7 @@ enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *
     struct places places = {0};
     struct cli_walk walk;
     copy->present_count = copy->leaseless_count = 0;
+    copy->checksums.count = 0;
     cli_batch_discard(copy->batch); /* what a failed attempt has left is out of date */
     enum cli_exit end = cli_guard_fence(&copy->guard, copy->command);
     if (end != CLI_EXIT_OK)

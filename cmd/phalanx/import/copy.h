@@ -29,6 +29,13 @@ enum cli_copy_mode {
     CLI_COPY_REPLACE, /* they are deleted */
 };
 
+/* Of each key that a copy has read from the source, in the order of the keys. */
+struct cli_checksums {
+    uint64_t *list;
+    size_t count;
+    size_t capacity;
+};
+
 struct cli_copy {
     const char *command;
     enum cli_copy_mode mode;
@@ -50,6 +57,7 @@ struct cli_copy {
     uint64_t present_count;   /* keys of the source that the cluster had */
     uint64_t leaseless_count; /* keys that were copied without their lease */
     int64_t raised_revision;  /* 0: it was not raised */
+    struct cli_checksums checksums;
 };
 
 /* Into the cluster of `caller`, which `flags` name, too; it and `command` are borrowed. To be closed
@@ -70,6 +78,12 @@ enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *
  * those that the mode keeps. It repairs what a late attempt of its own has written, and nothing else.
  * CLI_EXIT_ERROR: they differ, and a line on stderr names a key or a lease. */
 enum cli_exit cli_copy_compare(struct cli_copy *copy, const struct cli_copy_source *source);
+
+/* The same for a source that has compacted the revision of the last copy, if nothing was written
+ * since. A checksum cannot name a key, so keys that differ only make `ret_is_equal` false. */
+enum cli_exit cli_copy_compare_checksums(struct cli_copy *copy,
+                                         const struct cli_copy_source *source, bool *ret_is_equal);
+uint64_t cli_copy_checksum(struct bytes key, struct bytes value, int64_t lease);
 
 /* The operation that gives the target this item of the source. It borrows from the item. */
 struct kv_op cli_copy_put_of(const struct cli_copy *copy, const struct kv_item *item);

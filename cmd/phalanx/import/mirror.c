@@ -27,6 +27,10 @@
 /* Without -follow, the import fails once this many copies have each lost a lease. */
 #define LOSSES_MAX 3
 
+/* Without -follow, checksums replace the source's keys once it has compacted the revisions of this
+ * many comparisons. They come last because they cannot show that the source was restored. */
+#define COMPACTIONS_MAX 2
+
 enum state {
     COPYING,   /* makes the target equal to the source's newest revision */
     FOLLOWING, /* applies the changes after `applied` */
@@ -60,8 +64,9 @@ struct mirror {
     int64_t last;     /* the newest after Ctrl-C; only while DRAINING */
     struct cli_progress lag; /* shown while it watches */
     uint64_t poll_at_ms;
-    uint64_t response_count; /* of all watches */
-    unsigned loss_count;     /* copies that have lost a lease */
+    uint64_t response_count;   /* of all watches */
+    unsigned loss_count;       /* copies that have lost a lease */
+    unsigned compaction_count; /* comparisons whose revision the source has compacted */
 };
 
 /* ---- States ---------------------------------------------------------------------------------- */
@@ -221,10 +226,30 @@ static void run_copying(struct mirror *mirror) {
     }
 }
 
+/* A busy source may keep each revision long enough for the copy, but never for the comparison too.
+ * More copies would then never end. */
+static enum cli_exit compare_checksums(struct mirror *mirror, const struct cli_copy_source *keys) {
+    mirror->source.is_compacted = false;
+    /* A source that has gone back lacks the revision too. */
+    enum cli_exit end = cli_source_find_revision(&mirror->source);
+    if (end != CLI_EXIT_OK)
+        return end;
+    cli_error("import: the source has compacted that revision: comparing the target with "
+              "checksums of the copied keys");
+    bool is_equal;
+    end = cli_copy_compare_checksums(&mirror->copy, keys, &is_equal);
+    if (end != CLI_EXIT_OK || is_equal)
+        return end;
+    mirror->source.is_compacted = true; /* only another copy can find the key that differs */
+    return CLI_EXIT_ERROR;
+}
+
 static void run_comparing(struct mirror *mirror) {
     const struct cli_copy_source keys = keys_of(mirror);
     bool follows = mirror->flags->follows;
     enum cli_exit end = cli_copy_compare(&mirror->copy, &keys);
+    if (mirror->source.is_compacted && !follows && ++mirror->compaction_count >= COMPACTIONS_MAX)
+        end = compare_checksums(mirror, &keys);
     if (end == CLI_EXIT_OK && follows) {
         /* A batch merges revisions, so the target's revision may have fallen behind. */
         mirror->copy.raised_revision = 0;
