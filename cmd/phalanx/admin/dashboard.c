@@ -151,7 +151,8 @@ static enum cli_exit check_access(struct cli_caller *caller) {
     return end;
 }
 
-/* The page comes from the server, and has an editor since the version that added the view "tree". */
+/* The page comes from the server, and has an editor since the version that added the view
+ * "tree". */
 static enum cli_exit check_editor(struct cli_caller *caller) {
     const struct bytes unknown_view = bytes_of_text("HTTP/1.1 400");
     struct fetch fetch = {.request = bytes_of_text("HEAD /debug/data?view=tree HTTP/1.1\r\n\r\n")};

@@ -1,4 +1,5 @@
-/* Offers that come from the cluster that the line's flags name. After any failure there are none. */
+/* Offers that come from the cluster that the line's flags name. After any failure there are
+ * none. */
 #ifndef PHALANX_CLI_REMOTE_H
 #define PHALANX_CLI_REMOTE_H
 

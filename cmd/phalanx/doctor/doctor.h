@@ -79,7 +79,8 @@ struct bytes doctor_setting(const struct doctor_member *m, const char *prefix);
 struct doctor_problem *doctor_add(struct doctor *d, enum doctor_severity severity,
                                   const char *check, const char *member);
 
-/* Names the problem's alert, and takes the runbook's advice for it as the action. Borrows `alert`. */
+/* Names the problem's alert, and takes the runbook's advice for it as the action. Borrows
+ * `alert`. */
 void doctor_advise(struct doctor_problem *p, const char *alert);
 
 /* Replaces `placeholder` in the action by `text`, and then by `word` as a shell needs it, unless

@@ -1,5 +1,6 @@
 /* The comparison that ends an import. A restore of either side, a lost lease or another client's
- * write may leave no other trace, so the import reports success only after it has read both sides. */
+ * write may leave no other trace, so the import reports success only after it has read both
+ * sides. */
 #include "base/plant.h"
 #include "phalanx/client/messages.h"
 #include "phalanx/import/walk.h"

@@ -17,7 +17,8 @@ struct cli_copy_source {
     /* The next one in order, borrowed until the next call; NULL: there is none. */
     enum cli_exit (*next)(void *context, const struct kv_item **ret_item);
     /* These two are NULL if the source's leases cannot change. The first is called before an item
-     * is copied or compared whose lease is not carried. The second asks for the present state of a lease. */
+     * is copied or compared whose lease is not carried. The second asks for the present state of a
+     * lease. */
     enum cli_exit (*carry_lease)(void *context, const struct kv_item *item);
     enum cli_exit (*has_lease_ended)(void *context, int64_t id, bool *ret_has_ended);
 };
@@ -60,8 +61,8 @@ struct cli_copy {
     struct cli_checksums checksums;
 };
 
-/* Into the cluster of `caller`, which `flags` name, too; it and `command` are borrowed. To be closed
- * in any case. */
+/* Into the cluster of `caller`, which `flags` name, too; it and `command` are borrowed. To be
+ * closed in any case. */
 enum cli_exit cli_copy_init(struct cli_copy *copy, const struct cli_flags *flags,
                             struct cli_caller *caller, const char *command);
 void cli_copy_close(struct cli_copy *copy);
@@ -75,8 +76,8 @@ enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source
 enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source);
 
 /* Succeeds only if the target has all keys, values and leases of the source, and no other keys than
- * those that the mode keeps. It repairs what a late attempt of its own has written, and nothing else.
- * CLI_EXIT_ERROR: they differ, and a line on stderr names a key or a lease. */
+ * those that the mode keeps. It repairs what a late attempt of its own has written, and nothing
+ * else. CLI_EXIT_ERROR: they differ, and a line on stderr names a key or a lease. */
 enum cli_exit cli_copy_compare(struct cli_copy *copy, const struct cli_copy_source *source);
 
 /* The same for a source that has compacted the revision of the last copy, if nothing was written

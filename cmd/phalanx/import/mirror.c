@@ -6,8 +6,8 @@
  *      +---------------- without -follow ----------------+
  *
  * `successors` has all transitions. Those that lead back have two causes: a side has compacted a
- * revision that is needed, or the target has lost a lease. A copy sends only what differs, so it can
- * be repeated at any time. test/import searches the orders of these events. */
+ * revision that is needed, or the target has lost a lease. A copy sends only what differs, so it
+ * can be repeated at any time. test/import searches the orders of these events. */
 #include "phalanx/import/mirror.h"
 
 #include "base/plant.h"

@@ -56,8 +56,8 @@ static bool accept_revision(struct cli_source *source, const struct kv_response 
     return true;
 }
 
-/* Under a read rule of Phalanx, a read of some keys may report an older revision. A read of all keys
- * cannot, but the server counts them. */
+/* Under a read rule of Phalanx, a read of some keys may report an older revision. A read of all
+ * keys cannot, but the server counts them. */
 static struct kv_request read_of_all_keys(void) {
     return (struct kv_request){
         .operation = KV_RANGE,
