@@ -160,7 +160,7 @@ def removes_the_leader(story):
     leader = cluster.leader()
     expect(sh.json("member", "remove", leader.name, *PATIENCE) == {"done": "member remove"})
     expect(leader.exit_status(60) == 10)
-    expect(set(members(sh)) == {"a", "b", "c"} - {leader.name})
+    wait_for_members(sh, "abc".replace(leader.name, ""))
     sh.ok("put", "k", "v", *PATIENCE)
 
 
