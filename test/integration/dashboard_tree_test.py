@@ -2,6 +2,7 @@
 """The Data tab's folder tree, its search, and the value of a key."""
 
 import json
+import signal
 
 from support import expect, main, test
 from support.browser import find_browser
@@ -75,6 +76,24 @@ def it_works_with_the_keyboard_and_on_a_phone(story):
     tab.see("#value-text", "value of app/db/host")
     tab.expect_to_fit()
     tab.expect_quiet()
+
+
+@test
+def a_folder_that_is_closed_while_its_key_loads_stays_closed(story):
+    server = start(story, ["app/name", "web/x"])
+    tab = open_tab(story, server)
+    tab.see_rows(["app/", "web/"])
+    tab.key("/", "ArrowDown", "ArrowRight")
+    tab.see_rows(["app/", " name", "web/"])
+    server.process.send_signal(signal.SIGSTOP)
+    tab.key("ArrowRight", "Enter")
+    tab.see("#crumbs", "name")
+    tab.key("ArrowLeft", "ArrowLeft")
+    tab.see_rows(["app/", "web/"])
+    server.process.send_signal(signal.SIGCONT)
+    tab.see("#value-text", "value of app/name")
+    server.client().put("zone", "new")
+    tab.see_rows(["app/", "web/", "zone"])
 
 
 @test

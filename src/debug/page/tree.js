@@ -16,6 +16,7 @@ export function createTree(hasDraft) {
   const list = byId('tree');
   const listings = new Map(); // by folder: { entries, next, pageCount, error }
   const open = new Set(['']);
+  const closedSinceSelection = new Set(); // a slow response must not open these again
   let selected = { hex: '', isKey: false };
   const show = createRows(list, { toggle, leaveUpward: () => byId('search-text').focus() });
 
@@ -96,6 +97,7 @@ export function createTree(hasDraft) {
       load(hex, true);
     } else if (isOpen) {
       open.delete(hex);
+      closedSinceSelection.add(hex);
       draw();
     } else {
       expand(hex);
@@ -119,11 +121,13 @@ export function createTree(hasDraft) {
     refresh: () => refresh(''),
     select(place) {
       selected = place;
+      closedSinceSelection.clear();
       draw();
     },
     // Opens the folders on the way to the selection, and scrolls to it. Returns the error of the top folder.
     async reveal() {
       for (const hex of ['', ...foldersOf(selected.hex)]) {
+        if (!open.has(hex) && closedSinceSelection.has(hex)) break;
         if (!open.has(hex) || !listings.get(hex)?.entries.length) await expand(hex);
         if (listings.get(hex).error) break;
       }
