@@ -126,10 +126,16 @@ def problems(host):
     return json.loads(host.run("phalanx doctor -o json || true"))["problems"]
 
 
+def is_caused_by_the_test(problem):
+    """A cluster's whole life takes minutes here, so its planned restarts exceed the limit for an hour."""
+    is_planned = problem["check"] == "PhalanxMemberFlapping" and "crashed" not in problem["text"]
+    return is_planned or problem["check"] in OF_LOAD
+
+
 def expect_healthy(hosts):
     """doctor asks every member, and compares their protections."""
     expect_voters(hosts)
-    wait_until(lambda: {one["check"] for one in problems(hosts[-1])} <= OF_LOAD, 90, "no problems")
+    wait_until(lambda: all(map(is_caused_by_the_test, problems(hosts[-1]))), 90, "no problems")
     expect("off" not in re.search(r"security .*", hosts[-1].run("phalanx status"))[0])
 
 
