@@ -121,6 +121,17 @@ def measure_compaction(programs, results, keys, versions):
 
 # ---- Revocation ---------------------------------------------------------------------------------
 
+def is_acknowledged(channel, method, request):
+    """etcd gives up waiting after 7 s, and applies the request later."""
+    try:
+        call(channel, method, request.SerializeToString())
+    except grpc.RpcError as error:
+        if error.details() != "etcdserver: request timed out":
+            raise
+        return False
+    return True
+
+
 def take_revocation(cluster, keys):
     """Writes wait from the start of the revocation until a put after it is acknowledged."""
     with grpc.insecure_channel(leader_of(cluster).address) as channel:
@@ -129,8 +140,10 @@ def take_revocation(cluster, keys):
         put_all(channel, range(keys)[::-1], value=b"v", lease=LEASE)
         rest(cluster)
         began, before_us = time.monotonic(), total(cluster, "cpu_us")
-        call(channel, "Lease/LeaseRevoke", etcd_lease.LeaseRevokeRequest(ID=LEASE).SerializeToString())
-        call(channel, "KV/Put", etcd_kv.PutRequest(key=b"other").SerializeToString())
+        is_acknowledged(channel, "Lease/LeaseRevoke", etcd_lease.LeaseRevokeRequest(ID=LEASE))
+        while not is_acknowledged(channel, "KV/Put", etcd_kv.PutRequest(key=b"other")):
+            if time.monotonic() > began + TIMEOUT_S:
+                raise RuntimeError("no put is acknowledged after the revocation")
         return {f"writes wait for a lease with {keys:,} keys (s)": time.monotonic() - began,
                 "CPU time meanwhile (s)": (total(cluster, "cpu_us") - before_us) / 1e6}
 
