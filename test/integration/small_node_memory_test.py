@@ -12,6 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "large"))
 
 from cgroup import CpuCgroup
 from support import NotApplicable, bulk, expect, main, memory_test
+from support.client import insist
 from support.go import etcd_burst
 from support.neighborhood import Neighborhood
 from support.story import IS_INSTRUMENTED
@@ -36,6 +37,7 @@ def outcomes_of(story, *loads, memory_mb=MEMORY_MB):
                                                         stdout=subprocess.PIPE)) for load in loads]
         outcomes = [json.load(client.stdout)["outcomes"] for client in clients]
         story.say(f"{loads[0]}: {place.peak_mb:.0f} MB at most; {outcomes}")
+        insist(place.leader.status)  # until it has worked off its backlog, it may drop a new connection
     return outcomes, place.peak_mb
 
 
