@@ -8,6 +8,10 @@ watches, leases that expire or are revoked, automatic compaction, and clients th
 members lead in turn, because only a leader allocates the backup's buffers. Slopes are fitted to the
 second half of the run, when history and buffers have filled. The exit status is 1 if a slope exceeds
 its limit, or if more than 1% of the client sessions fail.
+
+A shorter run can exceed the limit on memory, because fixed tables and malloc's arenas become resident
+only as they are used. The largest is the ring of unapplied entries, whose 4.5 MB fill in about half an
+hour at this load.
 """
 
 import argparse
