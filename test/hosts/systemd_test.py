@@ -27,6 +27,22 @@ CHANGE_PEERS = "Change hosts with PEERS"
 APPLICATION = "Give an application access"
 KEYS_IN_FILES = "Keep the keys in files"
 ROTATE = "Rotate a key"
+HAPROXY = """listen phalanx
+  bind :9000
+  timeout connect 5s
+  timeout client 1m
+  timeout server 1m
+  option httpchk GET /readyz
+  default-server check port 2381 on-marked-down shutdown-sessions
+  server node-1 10.0.0.1:9000
+  server node-2 10.0.0.2:9000
+  server node-3 10.0.0.3:9000
+frontend statistics
+  mode http
+  bind 127.0.0.1:8000
+  timeout client 1m
+  stats uri /
+"""
 
 
 def install(hosts):
@@ -243,6 +259,38 @@ def the_installed_cluster_gets_new_addresses_and_replaces_a_lost_key(story):
     on_all(hosts, Rotation(first, "CLUSTER_KEY").edit(3) + "systemctl restart --no-block phalanx")
     on_all(hosts, "phalanx put color blue -timeout 60s")
     expect_data(hosts)
+
+
+def wait_for_backends(balancer, hosts):
+    def passing():
+        return re.findall(r"(?m)^phalanx,(node-\d),.*,UP,.*,L7OK,", balancer.run("curl -s '127.0.0.1:8000/;csv'"))
+    names = [host.name for host in hosts]
+    wait_until(lambda: passing() == names, 60, f"that the load balancer uses {names}")
+
+
+@test
+def a_load_balancer_serves_an_application_and_leaves_a_partitioned_node(story):
+    *hosts, balancer = configured_hosts(story, count=4)
+    install(hosts)
+    for host in hosts:
+        host.run(f"cat >>{SETTINGS}", printed("Use a load balancer", language="ini"))
+        host.run(printed("Rolling restart"))
+    hosts[0].run(printed(APPLICATION) + "cp -r /etc/shop /srv")
+    balancer.run(f"cp -r /srv/shop /etc; echo {balancer.address} db.example.com >>/etc/hosts")
+    balancer.run("cat >/etc/haproxy/haproxy.cfg; systemctl start haproxy", HAPROXY)
+    put_as_shop = re.sub(r"PHALANX_ADDR=.*", "PHALANX_ADDR=db.example.com:9000", printed(APPLICATION, 2))
+    wait_for_backends(balancer, hosts)
+    balancer.run(put_as_shop)
+    balancer.run("cd /etc/shop; curl -f --cacert ca.pem --cert shop.pem --key shop.key "
+                 "https://db.example.com:9000/livez")
+
+    *majority, partitioned = hosts
+    partitioned.run("; ".join(f"ip route add blackhole {host.address}" for host in majority))
+    wait_for_backends(balancer, majority)
+    for _ in hosts:  # each connection goes to the next backend
+        balancer.run(put_as_shop)
+    partitioned.run("ip route flush type blackhole")
+    wait_for_backends(balancer, hosts)
 
 
 @test
