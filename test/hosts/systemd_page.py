@@ -32,7 +32,7 @@ def printed(heading, index=0, language="sh"):
 
 def printed_rollback(host, hosts):
     others = ",".join(f"{other.address}:9000" for other in hosts if other is not host)
-    return printed("Roll back").replace("node-1", host.name).replace("10.0.0.2:9000,10.0.0.3:9000", others)
+    return printed("Roll back").replace("10.0.0.2:9000,10.0.0.3:9000", others)
 
 
 def make_package(folder, finished, server):
