@@ -12,8 +12,8 @@ const struct findings_advice findings__advice[] = {
      "start or reconnect the other voters; if they have exited, their logs say what to do. If "
      "their data is lost, keep them down, and stop the remaining servers (with Helm, set "
      "maintenance=true). On the data directory of each, run `phalanx recover DIR -data-dir DIR "
-     "-backup URL`, which also applies the servers' BACKUP_URL if they have one. See how to "
-     "start the new cluster (docs/recovery.md#quorum-loss)"},
+     "-backup URL`, which also applies their backup if they have one. See how to start the new "
+     "cluster (docs/recovery.md#quorum-loss)"},
     {"PhalanxSealed",
      "follow the message in `phalanx status`, and choose a cluster or lift the seal "
      "(docs/automatic-restore.md#a-sealed-cluster)"},

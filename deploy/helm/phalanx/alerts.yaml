@@ -39,8 +39,7 @@ groups:
             No node has had a leader for 30 s. Action: start or reconnect the other voters; if they have exited, their
             logs say what to do. If their data is lost, keep them down, and stop the remaining servers (with Helm, set
             maintenance=true). On the data directory of each, run `phalanx recover DIR -data-dir DIR -backup URL`, which
-            also applies the servers' BACKUP_URL if they have one. See how to start the new cluster
-            (docs/recovery.md#quorum-loss).
+            also applies their backup if they have one. See how to start the new cluster (docs/recovery.md#quorum-loss).
           runbook_url: file:///usr/share/doc/phalanx/docs/runbook.md#phalanxnoleader
       - alert: PhalanxSealed
         expr: phalanx_backup_sealed == 1
