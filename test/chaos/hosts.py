@@ -6,6 +6,7 @@ authentication and an encrypted backup. Nothing here writes to a data directory.
 import concurrent.futures
 import itertools
 import json
+import re
 import signal
 import socket
 import struct
@@ -36,6 +37,7 @@ SHORT_LOG = {"LOG_KEEP_ENTRIES": 20, "STATE_FLUSH_MS": 2000}
 BACKUP_RESUMES_S = 60
 ALERTS_CLEAR_S = 200  # an alert looks back for up to two minutes, and stays for one more
 PAST_FAILOVERS = "PhalanxElections"  # this alert rightly reports the last half hour
+PAST_RESTARTS = "PhalanxMemberFlapping"  # this one stays until the member has been steady for ten minutes
 
 CPU_PERIOD_MS = 80
 
@@ -70,6 +72,8 @@ class Member(RemoteNode):
     def __init__(self, machine):
         super().__init__(machine.name, machine.address)
         self.machine = machine
+        self.restart_count = 0
+        self.kill_count = 0
         self._is_stopping = False
         self._is_paused = False
         self._quota_ms = None
@@ -90,6 +94,8 @@ class Member(RemoteNode):
             self._is_stopping = self._is_paused = False
             if not must_stop:
                 self.expect_no_restart()
+                self.restart_count += 1
+                self.kill_count += self.machine.process.returncode != 0
                 self.machine.launch()
         elif "SIGKILL" in signals:
             self.machine.send_signal(signal.SIGKILL)
@@ -265,9 +271,17 @@ class Hosts:
         self._wait(find_lag, BACKUP_RESUMES_S, f"the backup lacks entry {index}")
         Archive(self.story, BACKUP_KEY=KEY, **self._backup_at(f"[{TEST_ADDRESS}]")).json("verify")
 
+    def _describes_the_faults(self, finding):
+        """A member may report only as many crashes and restarts as it was given. Any fault can make it drop out."""
+        if finding["name"] != PAST_RESTARTS:
+            return finding["name"] == PAST_FAILOVERS
+        member = self.group[finding["about"]]
+        own = re.search(r" (crashed|restarted) (?:at least )?(\d+) times", finding["text"])
+        return not own or int(own[2]) <= (member.kill_count if own[1] == "crashed" else member.restart_count)
+
     def expect_no_alerts(self):
         def find_alerts():
             return [finding for member in self.group for finding in member.page("/debug/status")["findings"]
-                    if finding["over_ms"] == 0 and finding["name"] != PAST_FAILOVERS]
+                    if finding["over_ms"] == 0 and not self._describes_the_faults(finding)]
 
         self._wait(find_alerts, ALERTS_CLEAR_S, "these alerts have not cleared", pause_s=3)
