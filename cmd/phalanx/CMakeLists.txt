@@ -1,4 +1,8 @@
-phalanx_program(phalanx cli FOLDERS admin client complete doctor edit import keys mirror output push undo PRIVATE json-c sodium z
+phalanx_program(phalanx cli
+  FOLDERS line output client shared shared/* complete
+    keys keys/* history config config/* coordination monitoring monitoring/* maintenance backup migration
+    membership security setup
+  PRIVATE json-c sodium z
   ROOMS about backup debug findings health rpc pki gossip recovery etcd_data store kv raft ground)
 
 # The loader searches the libraries in link order, and reaches gRPC's C++ runtime only after some

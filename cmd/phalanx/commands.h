@@ -2,8 +2,8 @@
 #ifndef PHALANX_CLI_COMMANDS_H
 #define PHALANX_CLI_COMMANDS_H
 
-#include "phalanx/exit.h"
-#include "phalanx/flags.h"
+#include "phalanx/line/exit.h"
+#include "phalanx/line/flags.h"
 
 #include <stddef.h>
 

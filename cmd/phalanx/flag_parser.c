@@ -1,7 +1,7 @@
 /* Splits a command line into flags and arguments. flags.c has the flags and their values. */
 #include "phalanx/aliases.h"
 #include "phalanx/commands.h"
-#include "phalanx/flags.h"
+#include "phalanx/line/flags.h"
 #include "phalanx/suggest.h"
 
 #include <stdio.h>

@@ -2,9 +2,9 @@
  * edited JSON; a line to complete. */
 #include "fuzz/input.h"
 #include "phalanx/complete/shell_line.h"
-#include "phalanx/edit/json_syntax.h"
-#include "phalanx/flags.h"
+#include "phalanx/keys/edit/json_syntax.h"
 #include "phalanx/keys/txn_parser.h"
+#include "phalanx/line/flags.h"
 #include "phalanx/output/output.h"
 
 static void read_arguments(const uint8_t *data, size_t len) {

@@ -1,7 +1,7 @@
 /* Any bytes as a JSON file for `phalanx import`, in any encoding that an editor may save. */
 #include "fuzz/input.h"
 #include "os/text_file.h"
-#include "phalanx/import/items.h"
+#include "phalanx/migration/items.h"
 
 /* The linker calls this in place of cli_batch_add(), which would send the keys to a cluster. */
 enum cli_exit __wrap_cli_batch_add( // NOLINT(bugprone-reserved-identifier)

@@ -1,6 +1,6 @@
 /* Any bytes as a mirror's report: the decoded report can be encoded, and keeps its meaning. */
 #include "base/check.h"
-#include "phalanx/mirror/report.h"
+#include "phalanx/shared/mirrors/report.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

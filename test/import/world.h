@@ -11,7 +11,7 @@
 #define PHALANX_TEST_IMPORT_WORLD_H
 
 #include "cluster.h"
-#include "phalanx/exit.h"
+#include "phalanx/line/exit.h"
 #include "sim/random.h"
 
 #define WORLD_TICK_MS 20

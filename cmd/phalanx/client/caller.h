@@ -5,8 +5,8 @@
 
 #include "phalanx/client/pool.h"
 #include "phalanx/client/retry.h"
-#include "phalanx/exit.h"
-#include "phalanx/flags.h"
+#include "phalanx/line/exit.h"
+#include "phalanx/line/flags.h"
 #include "rpc/client/client.h"
 
 struct cli_caller;

@@ -2,7 +2,7 @@
 
 #include "phalanx/client/password.h"
 #include "phalanx/client/retry.h"
-#include "phalanx/context.h"
+#include "phalanx/shared/context.h"
 
 #include <stdio.h>
 #include <stdlib.h>

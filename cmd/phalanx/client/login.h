@@ -3,7 +3,7 @@
 #ifndef PHALANX_CLI_LOGIN_H
 #define PHALANX_CLI_LOGIN_H
 
-#include "phalanx/flags.h"
+#include "phalanx/line/flags.h"
 #include "rpc/client/client.h"
 
 struct cli_login {

@@ -4,7 +4,7 @@
 
 #include "base/failure.h"
 #include "phalanx/client/routes.h"
-#include "phalanx/exit.h"
+#include "phalanx/line/exit.h"
 #include "rpc/client/client.h"
 
 /* Advice for reads, writes, changes of the cluster, and requests about users and roles. */

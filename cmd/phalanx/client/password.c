@@ -1,7 +1,7 @@
 #include "phalanx/client/password.h"
 
 #include "os/text_file.h"
-#include "phalanx/ignored_signal.h"
+#include "phalanx/line/ignored_signal.h"
 #include "phalanx/output/output.h"
 
 #include <signal.h>

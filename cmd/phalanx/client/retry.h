@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_RETRY_H
 #define PHALANX_CLI_RETRY_H
 
-#include "phalanx/exit.h"
+#include "phalanx/line/exit.h"
 #include "rpc/rpc.h"
 
 #include <stdbool.h>

@@ -3,7 +3,7 @@
 #include "base/secret.h"
 #include "os/key_file.h"
 #include "os/worker.h"
-#include "phalanx/expiry.h"
+#include "phalanx/client/expiry.h"
 #include "phalanx/output/output.h"
 #include "pki/pki.h"
 

@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_TLS_H
 #define PHALANX_CLI_TLS_H
 
-#include "phalanx/flags.h"
+#include "phalanx/line/flags.h"
 #include "rpc/rpc.h"
 
 #define CLI_KEYS_BYTES_MAX ((size_t)512)

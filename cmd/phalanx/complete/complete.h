@@ -14,7 +14,7 @@
 #ifndef PHALANX_CLI_COMPLETE_H
 #define PHALANX_CLI_COMPLETE_H
 
-#include "phalanx/exit.h"
+#include "phalanx/line/exit.h"
 
 #include <stddef.h>
 

@@ -1,7 +1,7 @@
 #include "phalanx/complete/remote.h"
 
 #include "phalanx/client/listing.h"
-#include "phalanx/context.h"
+#include "phalanx/shared/context.h"
 
 /* Nobody reads more, and shells become slow. */
 #define KEYS_MAX 1000

@@ -4,7 +4,7 @@
 #define PHALANX_CLI_REMOTE_H
 
 #include "phalanx/complete/offers.h"
-#include "phalanx/flags.h"
+#include "phalanx/line/flags.h"
 
 /* The keys and subfolders of one level. A key that begins with a dash would be taken for a flag, so
  * it is offered only with `allows_dash`. */

@@ -1,7 +1,7 @@
 /* delete -dry-run: lists the keys that a delete would remove, as they are at one revision. */
-#include "phalanx/argument.h"
 #include "phalanx/client/pager.h"
 #include "phalanx/commands.h"
+#include "phalanx/line/argument.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 /* du: what fills the store. */
-#include "phalanx/keys/inspect.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/inspect.h"
 
 #include <inttypes.h>
 

@@ -1,11 +1,11 @@
 /* put, get, delete: mostly one request each. */
-#include "phalanx/argument.h"
 #include "phalanx/client/listing.h"
 #include "phalanx/commands.h"
-#include "phalanx/keys/lease.h"
-#include "phalanx/keys/origin.h"
+#include "phalanx/coordination/lease.h"
+#include "phalanx/line/argument.h"
 #include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/past/origin.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

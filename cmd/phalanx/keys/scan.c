@@ -1,11 +1,11 @@
 /* scan: page after page, to the end of the range or the limit. */
-#include "phalanx/argument.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/client/pager.h"
 #include "phalanx/commands.h"
-#include "phalanx/keys/origin.h"
+#include "phalanx/line/argument.h"
 #include "phalanx/output/output.h"
 #include "phalanx/output/progress.h"
+#include "phalanx/shared/past/origin.h"
 
 /* ---- Pages --------------------------------------------------------------------------------- */
 

@@ -1,9 +1,9 @@
 /* txn: a transaction from stdin or the arguments. */
 #include "os/text_file.h"
-#include "phalanx/argument.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/txn_parser.h"
+#include "phalanx/line/argument.h"
 #include "phalanx/output/output.h"
 
 #include <errno.h>

@@ -1,10 +1,10 @@
 /* watch: prints each change, or runs a command for it, and goes on after failures. */
-#include "phalanx/argument.h"
 #include "phalanx/client/wait.h"
 #include "phalanx/commands.h"
-#include "phalanx/keys/origin.h"
-#include "phalanx/keys/shell.h"
+#include "phalanx/line/argument.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/past/origin.h"
+#include "phalanx/shared/process/shell.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

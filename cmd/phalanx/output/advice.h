@@ -3,7 +3,7 @@
 #define PHALANX_CLI_ADVICE_H
 
 #include "base/bytes.h"
-#include "phalanx/flags.h"
+#include "phalanx/line/flags.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 #include "base/json.h"
 #include "kv/kv.h"
-#include "phalanx/exit.h"
+#include "phalanx/line/exit.h"
 #include "phalanx/output/encoding.h"
 
 #include <stdbool.h>

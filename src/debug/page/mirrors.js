@@ -1,4 +1,4 @@
-// The hosts that mirror a folder, as `phalanx mirrors` lists them. cmd/phalanx/mirror/report.h defines their reports.
+// The hosts that mirror a folder, as `phalanx mirrors` lists them. cmd/phalanx/shared/mirrors/report.h defines their reports.
 
 import { byId, setAttributes, setText } from './dom.js';
 import { UNKNOWN, count, duration, plural, revisionText } from './format.js';

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "phalanx/commands.h"
-#include "phalanx/flags.h"
+#include "phalanx/line/flags.h"
 
 #define WORDS_MAX 16
 

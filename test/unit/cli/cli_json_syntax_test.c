@@ -1,4 +1,4 @@
-#include "phalanx/edit/json_syntax.h"
+#include "phalanx/keys/edit/json_syntax.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,8 +2,8 @@
  * server numbers the CLI's leases from 1. */
 #include "cli/served.h"
 #include "cli/shared_clock.h"
-#include "phalanx/exit.h"
-#include "phalanx/keys/job.h"
+#include "phalanx/line/exit.h"
+#include "phalanx/shared/process/job.h"
 #include "support/assertions.h"
 
 #include <setjmp.h>

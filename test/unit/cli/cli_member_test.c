@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "phalanx/admin/member.h"
+#include "phalanx/shared/member.h"
 
 static void a_word_is_a_name(void **state) {
     (void)state;

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "phalanx/undo/timeline.h"
+#include "phalanx/history/timeline.h"
 
 #define REVISIONS 6
 

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "phalanx/flags.h"
 #include "phalanx/keys/txn_parser.h"
+#include "phalanx/line/flags.h"
 
 static bool parse(const char *text, enum cli_encoding encoding, struct cli_txn *txn, char *error) {
     return cli_txn_parse(bytes_of(text, strlen(text)), encoding, txn, error, 128);

@@ -1,0 +1,92 @@
+#include "phalanx/config/mirror/files.h"
+
+#include "base/mix.h"
+#include "base/prefix.h"
+#include "os/file_attributes.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+bool mirror_name_is_valid(struct bytes name) {
+    if (name.len == 0 || name.len >= PATH_MAX || memchr(name.data, '\0', name.len))
+        return false;
+    for (size_t start = 0, end = 0; end <= name.len; end++) {
+        if (end < name.len && name.data[end] != '/')
+            continue;
+        const struct bytes part = bytes_of(name.data + start, end - start);
+        if (part.len > NAME_MAX || has_prefix(bytes_of_text(".."), part) ||
+            has_prefix(part, bytes_of_text(MIRROR_STATE_PREFIX)))
+            return false;
+        start = end + 1;
+    }
+    return true;
+}
+
+int mirror_parent_open(int root, const char *name) {
+    int parent = fcntl(root, F_DUPFD_CLOEXEC, 0);
+    for (const char *slash; parent >= 0 && (slash = strchr(name, '/')); name = slash + 1) {
+        char part[NAME_MAX + 1];
+        (void)snprintf(part, sizeof part, "%.*s", (int)(slash - name), name);
+        int next = openat(parent, part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        (void)close(parent);
+        parent = next;
+    }
+    return parent;
+}
+
+bool mirror_remove(int root, const char *name, int flags) {
+    int parent = mirror_parent_open(root, name);
+    if (parent < 0)
+        return errno == ENOENT || errno == ENOTDIR;
+    bool is_removed =
+        unlinkat(parent, basename(name), flags) == 0 ? fsync(parent) == 0 : errno == ENOENT;
+    return close(parent) == 0 && is_removed;
+}
+
+uint64_t mirror_hash(struct bytes content) {
+    return mix_fnv(MIX_FNV_BASIS, content);
+}
+
+bool mirror_file_matches(int root, const char *name, uint64_t hash, struct stat *ret_info) {
+    int parent = mirror_parent_open(root, name), fd = -1;
+    if (parent < 0)
+        return false;
+    if (fstatat(parent, basename(name), ret_info, AT_SYMLINK_NOFOLLOW) == 0 &&
+        S_ISREG(ret_info->st_mode))
+        fd = openat(parent, basename(name), O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    (void)close(parent);
+    if (fd < 0)
+        return false;
+    uint8_t block[16384];
+    uint64_t found = MIX_FNV_BASIS;
+    ssize_t len;
+    while ((len = read(fd, block, sizeof block)) > 0)
+        found = mix_fnv(found, bytes_of(block, (size_t)len));
+    (void)close(fd);
+    return len == 0 && found == hash;
+}
+
+bool mirror_file_write(int directory, const char *name, struct bytes content, int root,
+                       const char *like) {
+    (void)unlinkat(directory, name, 0); /* a crash may have left it */
+    int fd = openat(directory, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    if (fd < 0)
+        return false;
+    bool is_written = !like || file_attributes_keep(fd, root, like);
+    for (size_t done = 0; is_written && done < content.len;) {
+        ssize_t len = write(fd, content.data + done, content.len - done);
+        is_written = len > 0;
+        done += (size_t)len;
+    }
+    is_written = is_written && fsync(fd) == 0;
+    return close(fd) == 0 && is_written;
+}
+
+bool mirror_file_replace(int state, const char *name, struct bytes content) {
+    return mirror_file_matches(state, name, mirror_hash(content), &(struct stat){0}) ||
+           (mirror_file_write(state, ".new", content, -1, NULL) &&
+            renameat(state, ".new", state, name) == 0 && fsync(state) == 0);
+}

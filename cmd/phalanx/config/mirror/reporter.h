@@ -1,0 +1,29 @@
+/* Keeps a mirror's report in its key. It has a thread of its own, so that a slow hook does not let
+ * the lease expire, and a report that cannot be written does not hold up the mirror. */
+#ifndef PHALANX_CLI_MIRROR_REPORTER_H
+#define PHALANX_CLI_MIRROR_REPORTER_H
+
+#include "phalanx/client/caller.h"
+#include "phalanx/shared/mirrors/report.h"
+
+struct mirror_reporter;
+
+/* Borrows the key, and the credentials of `caller`. It writes nothing before the first report. */
+struct mirror_reporter *mirror_reporter_new(const struct cli_caller *caller,
+                                            const struct cli_flags *flags, const char *key);
+
+/* Copies the report, and returns at once. Only the newest report is written. */
+void mirror_reporter_set(struct mirror_reporter *reporter, const struct mirror_report *report);
+
+/* The reporter reads its key at each renewal, unless the mirror watches it. The first function
+ * returns the key; it is empty while the reporter fails, because a watch might be denied. The
+ * second is for the start of the watch, each event and its end. The key is then read once more. */
+struct bytes mirror_reporter_key_to_watch(struct mirror_reporter *reporter);
+void mirror_reporter_set_watched(struct mirror_reporter *reporter, bool is_watched);
+
+/* Either of these deletes the key and ends the reporter. The first is for a process that is about
+ * to exit: it gives up after two seconds, and the key then expires. */
+void mirror_reporter_withdraw(struct mirror_reporter *reporter);
+void mirror_reporter_free(struct mirror_reporter *reporter);
+
+#endif

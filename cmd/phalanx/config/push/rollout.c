@@ -1,0 +1,169 @@
+#include "phalanx/config/push/rollout.h"
+
+#include "base/prefix.h"
+#include "os/clock.h"
+#include "phalanx/client/wait.h"
+#include "phalanx/config/push/verdicts.h"
+#include "phalanx/output/output.h"
+#include "phalanx/shared/mirrors/tally.h"
+
+#include <poll.h>
+
+#define PAUSE_MS 50 /* between two reads, so that a burst of reports causes few */
+
+static enum cli_exit read_reports(struct push_rollout *r, const char *command) {
+    const struct bytes pushed = bytes_of_text(r->pushed->folder->prefix);
+    enum cli_exit end = mirror_hosts_read(&r->all, r->caller, command, r->scope);
+    for (size_t i = 0; i < r->all.count; i++) {
+        struct mirror_host *host = r->all.hosts[i];
+        host->is_ignored = !has_prefix(host->prefix, pushed) && !has_prefix(pushed, host->prefix);
+    }
+    return end;
+}
+
+/* Mirrors of a parent folder get the pushed files too. So this reads the reports of the outermost
+ * folder that the user has permission for. */
+enum cli_exit push_rollout_begin(struct push_rollout *r, struct cli_caller *caller,
+                                 const struct push_changes *pushed) {
+    char own[KEY_BYTES_MAX + 1];
+    r->pushed = pushed;
+    r->caller = caller;
+    if (!mirror_report_key(pushed->folder->prefix, "", own))
+        return CLI_USAGE("push: PREFIX is too long to have reports, so -wait cannot work");
+    for (const char *rest = own + strlen(MIRROR_REPORTS);;) {
+        rest = strchr(rest, '/') + 1;
+        (void)snprintf(r->scope, sizeof r->scope, "%.*s", (int)(rest - own), own);
+        cli_caller_expect(caller, *rest != '\0' ? RPC_PERMISSION_DENIED : RPC_OK);
+        enum cli_exit end = read_reports(r, "push: nothing was changed");
+        r->start_revision = r->all.revision;
+        if (*rest == '\0' || cli_caller_code(caller) != RPC_PERMISSION_DENIED)
+            return end;
+    }
+}
+
+/* ---- Whether a report is about the pushed content -------------------------------------------- */
+
+/* Fails if the keys at this later revision no longer equal the folder. Other keys may change. */
+static enum cli_exit verify_later(struct push_rollout *r, int64_t revision) {
+    struct push_changes later = {r->pushed->flags, r->pushed->folder, .is_silent = true};
+    if (revision == r->equal_revision)
+        return CLI_EXIT_OK;
+    cli_caller_expect(r->caller, RPC_OUT_OF_RANGE);
+    enum cli_exit end = push_changes_find(&later, r->caller, revision);
+    if (cli_caller_code(r->caller) == RPC_OUT_OF_RANGE)
+        end = push_changes_find(&later, r->caller, 0);
+    if (end == CLI_EXIT_OK && later.count > 0) {
+        cli_error("push: another client has changed %s since this push, so the hosts get other "
+                  "files; run one push at a time",
+                  later.folder->prefix);
+        end = CLI_EXIT_ERROR;
+    }
+    if (end == CLI_EXIT_OK)
+        r->equal_revision = revision;
+    arena_close(&later.arena);
+    return end;
+}
+
+static enum cli_exit look_up_content(struct push_rollout *r, struct bytes prefix) {
+    uint8_t span_end[KEY_BYTES_MAX];
+    struct kv_response response;
+    if (bytes_equal(prefix, r->content.prefix))
+        return CLI_EXIT_OK;
+    struct kv_request newest = {.operation = KV_RANGE,
+                                .range = {kv_prefix_span(prefix, span_end), r->pushed->revision,
+                                          .limit = 1, .order = KV_SORT_DESCENDING,
+                                          .target = KV_SORT_BY_MOD, .is_keys_only = true}};
+    cli_caller_expect(r->caller, RPC_OUT_OF_RANGE);
+    enum cli_exit end = cli_caller_etcd(r->caller, "push", &newest, NULL, true, &response);
+    newest.range.revision = 0; /* in case of a compaction */
+    if (cli_caller_code(r->caller) == RPC_OUT_OF_RANGE)
+        end = cli_caller_etcd(r->caller, "push", &newest, NULL, true, &response);
+    if (end != CLI_EXIT_OK)
+        return end;
+    r->content.prefix = prefix;
+    r->content.mod_revision =
+        response.result.item_count > 0 ? response.result.items->mod_revision : 0;
+    r->content.key_count = response.result.count;
+    return CLI_EXIT_OK;
+}
+
+/* A report on an earlier revision counts if no key was put or deleted between it and the push. */
+static enum cli_exit judge(struct push_rollout *r, const struct mirror_host *host,
+                           enum mirror_state *ret_verdict) {
+    const struct mirror_report *report = &host->report;
+    enum cli_exit end = CLI_EXIT_OK;
+    bool counts = true;
+    if (report->state == MIRROR_VANISHED && mirror_state_is_result(host->verdict)) {
+        *ret_verdict = host->verdict; /* a host may shut down while others are still loading */
+        return CLI_EXIT_OK;
+    }
+    if (report->state == MIRROR_UNKNOWN || report->state == MIRROR_DUPLICATE ||
+        report->state == MIRROR_VANISHED) {
+        *ret_verdict = report->state;
+        return CLI_EXIT_OK;
+    }
+    if (report->cluster_id != r->pushed->cluster_id || host->key.len > KEY_BYTES_MAX) {
+        counts = false;
+    } else if (report->target_revision > r->pushed->revision) {
+        end = verify_later(r, report->target_revision);
+    } else if (report->target_revision < r->pushed->revision) {
+        struct bytes prefix = host->prefix;
+        int64_t key_count = report->key_count;
+        if (report->lacks_slash && prefix.len > strlen(r->pushed->folder->prefix)) {
+            prefix.len--; /* a mirror of c/web- gets the file web-1 from a push to c/ */
+            key_count += report->neighbor_count;
+        }
+        end = look_up_content(r, prefix);
+        counts =
+            r->content.mod_revision <= report->target_revision && r->content.key_count == key_count;
+    }
+    *ret_verdict = counts ? report->state : MIRROR_PENDING;
+    return end;
+}
+
+/* ---- Waiting --------------------------------------------------------------------------------- */
+
+static enum cli_exit update_verdicts(struct push_rollout *r) {
+    enum cli_exit end = read_reports(r, "push");
+    if (end == CLI_EXIT_OK && r->all.cluster_id != r->pushed->cluster_id) {
+        cli_error("push: the cluster was restored or replaced after this push; push again");
+        return CLI_EXIT_ERROR;
+    }
+    for (size_t i = 0; end == CLI_EXIT_OK && i < r->all.count; i++) {
+        struct mirror_host *host = r->all.hosts[i];
+        enum mirror_state verdict = host->verdict;
+        if (!host->is_ignored)
+            end = judge(r, host, &verdict);
+        if (end != CLI_EXIT_OK || verdict == host->verdict)
+            continue;
+        host->verdict = verdict;
+        if (verdict != MIRROR_PENDING)
+            push_print_verdict(r, host);
+    }
+    (void)cli_output_flush(); /* cli_run() reports a failure */
+    return end;
+}
+
+enum cli_exit push_rollout_wait(struct push_rollout *r) {
+    uint64_t give_up_at_ms = clock_ms() + r->pushed->flags->wait_ms;
+    struct mirror_tally tally = mirror_tally(&r->all, r->pushed->flags);
+    (void)cli_output_flush();
+    if (tally.missing > 0)
+        cli_error("push: waiting for hosts that run `phalanx mirror -report`: %zu of %zu so far",
+                  tally.total, tally.total + tally.missing);
+    for (;;) {
+        enum cli_exit end = update_verdicts(r);
+        if (end != CLI_EXIT_OK && !cli_exit_is_outage(end) &&
+            cli_caller_code(r->caller) != RPC_OUT_OF_RANGE)
+            return end;
+        tally = mirror_tally(&r->all, r->pushed->flags);
+        bool is_settled = !tally.has_undecided_mirror && (tally.missing == 0 || tally.failed > 0);
+        if ((end == CLI_EXIT_OK && is_settled) || clock_ms() >= give_up_at_ms)
+            return push_conclude(r);
+        const struct rpc_watch_request changes = {bytes_of_text(r->scope), true,
+                                                  .from = r->all.revision + 1};
+        if (end == CLI_EXIT_OK) /* after a failure, the next read fails too */
+            (void)cli_wait_for_change(r->caller, "push", changes, give_up_at_ms);
+        (void)poll(NULL, 0, PAUSE_MS);
+    }
+}

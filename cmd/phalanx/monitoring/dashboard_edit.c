@@ -1,0 +1,192 @@
+#include "phalanx/monitoring/dashboard_edit.h"
+
+#include "base/failure.h"
+#include "base/text.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+#define COMMAND "dashboard"
+
+struct cli_dashboard_editor {
+    pthread_mutex_t mutex; /* protects the other fields */
+    struct cli_caller *caller;
+    uint8_t value[LARGE_REQUEST_BYTES_MAX]; /* of the write in progress */
+};
+
+/* One request of the page. */
+struct edit {
+    struct cli_dashboard_editor *editor;
+    struct http_exchange *exchange;
+    struct bytes key;
+    int64_t revision;
+};
+
+/* ---- Responses ------------------------------------------------------------------------------- */
+
+static void respond_with_revision(const struct edit *edit, int code, int64_t revision) {
+    char body[64];
+    (void)snprintf(body, sizeof body, "{\"revision\":%" PRId64 "}\n", revision); /* it fits */
+    const struct http_response response = {.code = code,
+                                           .type = HTTP_JSON,
+                                           .body = bytes_of_text(body)};
+    http_respond(edit->exchange, &response);
+}
+
+static int http_code_of(enum cli_exit end, enum rpc_code code) {
+    if (end == CLI_EXIT_UNKNOWN)
+        return 504;
+    if (end == CLI_EXIT_UNAVAILABLE)
+        return 503;
+    return code == RPC_PERMISSION_DENIED || code == RPC_UNAUTHENTICATED ? 403 : 422;
+}
+
+static void respond_with_failure(const struct edit *edit, enum cli_exit end) {
+    const struct cli_caller *caller = edit->editor->caller;
+    enum rpc_code code = cli_caller_code(caller);
+    const char *text = cli_caller_failure(caller);
+    if (code == RPC_OUT_OF_RANGE)
+        text = "that version is no longer in the history; `phalanx undo` can also read a backup";
+    else if (code == RPC_NOT_FOUND)
+        text = "the lease of that version has ended, so the key would have been deleted with it";
+    struct failure line = {0};
+    failure_print(&line, "%s\n", text);
+    http_respond_text(edit->exchange, http_code_of(end, code), line.text);
+}
+
+/* ---- Writes ---------------------------------------------------------------------------------- */
+
+static void swap(const struct edit *edit, const struct kv_op *op) {
+    const struct kv_compare is_unchanged = {.span.key = edit->key,
+                                            .target = KV_COMPARE_MOD,
+                                            .relation = KV_EQUAL,
+                                            .number = edit->revision};
+    const struct kv_txn txn = {.compares = &is_unchanged,
+                               .compare_count = 1,
+                               .success = op,
+                               .success_count = 1};
+    const struct kv_request request = {.operation = KV_TXN};
+    struct kv_response response;
+    enum cli_exit end =
+        cli_caller_etcd(edit->editor->caller, COMMAND, &request, &txn, false, &response);
+    if (end == CLI_EXIT_OK)
+        respond_with_revision(edit, response.result.is_success ? 200 : 409, response.revision);
+    else
+        respond_with_failure(edit, end);
+}
+
+/* `lease` applies only if the key does not exist. */
+static void swap_value(const struct edit *edit, struct bytes value, int64_t lease) {
+    bool exists = edit->revision != 0;
+    const struct kv_put put = {.key = edit->key,
+                               .value = value,
+                               .lease = exists ? 0 : lease,
+                               .keeps_lease = exists};
+    swap(edit, &(struct kv_op){.kind = KV_OP_PUT, .put = put});
+}
+
+static void serve_put(const struct edit *edit) {
+    struct bytes value;
+    if (!http_read_body(edit->exchange, edit->editor->value, VALUE_BYTES_MAX, &value))
+        http_respond_text(edit->exchange, 400, "the value is incomplete, or larger than 1 MiB\n");
+    else if (!text_is_utf8(value) || memchr(value.data, '\0', value.len) != NULL)
+        http_respond_text(edit->exchange, 400, "the value is not text; use `phalanx put`\n");
+    else
+        swap_value(edit, value, 0);
+}
+
+static void serve_delete(const struct edit *edit) {
+    swap(edit, &(struct kv_op){.kind = KV_OP_DELETE, .delete.span.key = edit->key});
+}
+
+static bool read_revision(const struct http_exchange *exchange, const char *name,
+                          int64_t *ret_revision) {
+    char digits[19]; /* too short to overflow */
+    struct bytes text;
+    if (!http_parameter(exchange, name, digits, sizeof digits, &text) || text.len == 0 ||
+        strspn(digits, "0123456789") != text.len)
+        return false;
+    *ret_revision = strtoll(digits, NULL, 10);
+    return true;
+}
+
+/* The value does not pass through the browser, so its bytes are restored exactly. */
+static void serve_restore(const struct edit *edit) {
+    struct cli_dashboard_editor *editor = edit->editor;
+    struct kv_request request = {.operation = KV_RANGE, .range.span.key = edit->key};
+    struct kv_response response;
+    if (!read_revision(edit->exchange, "at", &request.range.revision) ||
+        request.range.revision == 0) {
+        http_respond_text(edit->exchange, 400, "at must be a revision\n");
+        return;
+    }
+    enum cli_exit end = cli_caller_etcd(editor->caller, COMMAND, &request, NULL, true, &response);
+    if (end != CLI_EXIT_OK) {
+        respond_with_failure(edit, end);
+        return;
+    }
+    const struct kv_item *old = response.result.items;
+    if (response.result.item_count == 0 || old->value.len > sizeof editor->value) {
+        http_respond_text(edit->exchange, 422, "the key has no value to restore there\n");
+        return;
+    }
+    if (old->value.len > 0) /* the response ends with the caller's next request */
+        memcpy(editor->value, old->value.data, old->value.len);
+    swap_value(edit, bytes_of(editor->value, old->value.len), old->lease);
+}
+
+/* ---- Requests -------------------------------------------------------------------------------- */
+
+static const struct route {
+    const char *path;
+    void (*serve)(const struct edit *edit);
+} routes[] = {
+    {"/edit/put", serve_put},
+    {"/edit/delete", serve_delete},
+    {"/edit/restore", serve_restore},
+};
+
+static const struct route *find_route(const char *path) {
+    for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++)
+        if (strcmp(path, routes[i].path) == 0)
+            return &routes[i];
+    return NULL;
+}
+
+void cli_dashboard_editor_serve(struct cli_dashboard_editor *editor, struct http_exchange *exchange,
+                                const char *path) {
+    const struct route *route = find_route(path);
+    char key[KEY_BYTES_MAX + 1];
+    struct edit edit = {.editor = editor, .exchange = exchange};
+    if (route == NULL) {
+        http_respond_text(exchange, 405, "only GET and HEAD are allowed for this path\n");
+        return;
+    }
+    if (!http_parameter(exchange, "key", key, sizeof key, &edit.key) || edit.key.len == 0 ||
+        !read_revision(exchange, "revision", &edit.revision)) {
+        http_respond_text(exchange, 400, "a write needs a key of 1 to 480 bytes, and a revision\n");
+        return;
+    }
+    CHECK(pthread_mutex_lock(&editor->mutex) == 0);
+    route->serve(&edit);
+    CHECK(pthread_mutex_unlock(&editor->mutex) == 0);
+}
+
+struct cli_dashboard_editor *cli_dashboard_editor_new(const struct cli_caller *first,
+                                                      const struct cli_flags *flags) {
+    struct cli_dashboard_editor *editor = calloc(1, sizeof *editor);
+    CHECK(editor != NULL);
+    CHECK(pthread_mutex_init(&editor->mutex, NULL) == 0);
+    editor->caller = cli_caller_new_beside(first, flags);
+    CHECK(editor->caller != NULL); /* `first` has the same addresses */
+    return editor;
+}
+
+void cli_dashboard_editor_free(struct cli_dashboard_editor *editor) {
+    if (editor == NULL)
+        return;
+    cli_caller_free(editor->caller);
+    CHECK(pthread_mutex_destroy(&editor->mutex) == 0);
+    free(editor);
+}

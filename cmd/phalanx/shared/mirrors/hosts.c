@@ -1,0 +1,69 @@
+#include "phalanx/shared/mirrors/hosts.h"
+
+#include "phalanx/client/pager.h"
+#include "phalanx/output/output.h"
+
+/* Reports are small, so most fleets fit in the first page. */
+#define FIRST_PAGE_HOSTS 256
+
+static const struct mirror_report vanished = {
+    MIRROR_VANISHED, .output = {"the mirror has stopped, or cannot reach the cluster"}};
+static const struct mirror_report unleased = {
+    MIRROR_UNKNOWN,
+    .output = {
+        "the report has no lease, so no mirror keeps it; delete its key under " MIRROR_REPORTS}};
+
+static void insert(struct mirror_hosts *all, size_t at, struct bytes key) {
+    const size_t slot_bytes = sizeof(struct mirror_host *), root_len = strlen(MIRROR_REPORTS);
+    struct mirror_host *host = arena_take(&all->arena, sizeof *host);
+    if (all->count == all->capacity)
+        all->hosts = arena_grow(&all->arena, all->hosts, slot_bytes, &all->capacity);
+    key = arena_copy(&all->arena, key);
+    CHECK(host != NULL && all->hosts != NULL && key.data != NULL);
+    size_t name_at = key.len;
+    while (name_at > root_len && key.data[name_at - 1] != '/')
+        name_at--;
+    *host = (struct mirror_host){key, bytes_of(key.data + root_len, name_at - root_len),
+                                 bytes_of(key.data + name_at, key.len - name_at),
+                                 .verdict = MIRROR_PENDING};
+    memmove(&all->hosts[at + 1], &all->hosts[at], (all->count++ - at) * slot_bytes);
+    all->hosts[at] = host;
+}
+
+/* Walks the known hosts and the keys together, as both are sorted. */
+static enum cli_exit merge(struct mirror_hosts *all, struct cli_pager *pager) {
+    for (size_t at = 0;; at++) {
+        const struct kv_item *item = NULL;
+        enum cli_exit end = cli_pager_next(pager, &item);
+        if (end != CLI_EXIT_OK)
+            return end;
+        while (at < all->count && (!item || bytes_compare(all->hosts[at]->key, item->key) < 0))
+            all->hosts[at++]->report = vanished;
+        if (!item)
+            return CLI_EXIT_OK;
+        if (at == all->count || !bytes_equal(all->hosts[at]->key, item->key))
+            insert(all, at, item->key);
+        all->hosts[at]->report = item->lease != 0 ? mirror_report_decode(item->value) : unleased;
+        all->hosts[at]->mod_revision = item->mod_revision;
+    }
+}
+
+enum cli_exit mirror_hosts_read(struct mirror_hosts *all, struct cli_caller *caller,
+                                const char *command, const char *scope) {
+    uint8_t span_end[KEY_BYTES_MAX];
+    const struct kv_span span = kv_prefix_span(bytes_of_text(scope), span_end);
+    struct cli_pager pager;
+    cli_pager_init(&pager, caller, command, &span, 0);
+    pager.request.range.limit = FIRST_PAGE_HOSTS;
+    enum cli_exit end = merge(all, &pager);
+    all->revision = pager.request.range.revision;
+    all->cluster_id = pager.page.cluster_id;
+    cli_pager_close(&pager);
+    return end;
+}
+
+void mirror_host_put_fields(const struct mirror_host *host, struct json *json) {
+    cli_json_bytes(json, "host", host->name, CLI_RAW);
+    cli_json_bytes(json, "prefix", host->prefix, CLI_RAW);
+    mirror_report_put_fields(&host->report, json);
+}

@@ -1,0 +1,40 @@
+/* Reads the reports of many hosts, for `mirrors` and `push -wait`. */
+#ifndef PHALANX_CLI_MIRROR_HOSTS_H
+#define PHALANX_CLI_MIRROR_HOSTS_H
+
+#include "base/arena.h"
+#include "base/json.h"
+#include "phalanx/client/caller.h"
+#include "phalanx/shared/mirrors/report.h"
+
+struct mirror_host {
+    struct bytes key;
+    struct bytes prefix; /* these two are parts of the key */
+    struct bytes name;
+    struct mirror_report report;
+    int64_t mod_revision; /* at which the report was written */
+    /* The caller sets these, for mirror_tally(). */
+    enum mirror_state verdict; /* at first MIRROR_PENDING */
+    bool is_ignored;
+};
+
+/* It starts zeroed. The caller closes `arena` at the end. */
+struct mirror_hosts {
+    struct mirror_host **hosts; /* sorted by key */
+    size_t count;
+    size_t capacity;
+    int64_t revision; /* of the store, at the last read */
+    uint64_t cluster_id;
+    struct arena arena;
+};
+
+/* Reads the reports whose keys begin with `scope`, from mirror_report_key(). Hosts that only an
+ * earlier read has found get the state MIRROR_VANISHED. Fails as cli_caller_etcd(), and the reports
+ * are then invalid until a read succeeds. */
+enum cli_exit mirror_hosts_read(struct mirror_hosts *hosts, struct cli_caller *caller,
+                                const char *command, const char *scope);
+
+/* Adds the fields to an open object. */
+void mirror_host_put_fields(const struct mirror_host *host, struct json *json);
+
+#endif
