@@ -2,9 +2,9 @@
 #include "phalanx/client/login.h"
 #include "phalanx/commands.h"
 #include "phalanx/complete/complete.h"
-#include "phalanx/migration/export.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/context.h"
+#include "phalanx/shared/export_format.h"
 #include "phalanx/suggest.h"
 
 #include <stdlib.h>

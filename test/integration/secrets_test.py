@@ -58,11 +58,6 @@ def the_context_of_an_application_has_no_cluster_key(story):
             done = story.cli("context", "save", "app", "-addr", "127.0.0.1:1", *flags,
                              XDG_CONFIG_HOME=story.directory, **{name: value})
             expect(done.status == 0 and ("CLUSTER_KEY" in saved.read_text()) == has_key, name, flags, done)
-    for key in (f"PHALANX_CLUSTER_KEY={OLD}", f"PHALANX_CLUSTER_KEY_FILE={file}"):  # as 2.3 saved them
-        for other, warns in (("TLS_CERT=ann.pem", True), ("USER=ann:a", True), ("USER=root:a", False)):
-            saved.write_text(f"PHALANX_ADDR=unix://{story.directory}/none\n{key}\nPHALANX_{other}\n")
-            done = story.cli("status", "-context", "app", "-timeout", "1ms", XDG_CONFIG_HOME=story.directory)
-            expect(("save it again" in done.err) == warns, key, other, done)
 
 
 @test

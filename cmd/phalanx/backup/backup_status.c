@@ -4,6 +4,7 @@
 #include "backup/times.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/client/login.h"
+#include "phalanx/commands.h"
 #include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/context.h"

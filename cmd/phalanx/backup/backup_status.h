@@ -3,7 +3,7 @@
 #define PHALANX_CLI_BACKUP_STATUS_H
 
 #include "backup/archive.h"
-#include "phalanx/commands.h"
+#include "phalanx/line/invocation.h"
 
 /* Takes BACKUP_URL, or else the local service's setting, or else asks a server. It applies the
  * context and asks for a password only if it must. On failure, stderr says why. */

@@ -1,6 +1,7 @@
 /* snapshot inspect, snapshot restore and recover. They need no server. */
 #include "backup/archive.h"
 #include "phalanx/backup/snapshot.h"
+#include "phalanx/commands.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/host.h"
 #include "phalanx/shared/sources.h"

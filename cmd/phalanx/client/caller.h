@@ -109,8 +109,7 @@ void cli_caller_expect(struct cli_caller *caller, enum rpc_code code);
 void cli_caller_expect_too_large(struct cli_caller *caller);
 bool cli_caller_was_too_large(const struct cli_caller *caller);
 
-/* Like cli_caller_ask(), but that server relays the calls to another member. A server before 2.4
- * responds itself. */
+/* Like cli_caller_ask(), but that server relays the calls to another member. */
 void cli_caller_ask_member(struct cli_caller *caller, size_t index, uint64_t member,
                            cli_attempt *attempt, void *context, struct rpc_outcome *ret_outcome);
 

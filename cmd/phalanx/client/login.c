@@ -2,7 +2,6 @@
 
 #include "phalanx/client/password.h"
 #include "phalanx/client/retry.h"
-#include "phalanx/shared/context.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,7 +27,9 @@ bool cli_login_complete(struct cli_flags *flags) {
 }
 
 struct cli_login cli_login_of(const struct cli_flags *flags) {
-    struct cli_login login = {.given = flags->user, .user = strdup(flags->user)};
+    struct cli_login login = {.given = flags->user,
+                              .reread_user = flags->reread_user,
+                              .user = strdup(flags->user)};
     CHECK(login.user != NULL);
     login.is_done = login.user[0] == '\0';
     if (login.is_done)
@@ -41,7 +42,7 @@ void cli_login_close(struct cli_login *login) {
 }
 
 bool cli_login_reload(struct cli_login *login) {
-    char *user = cli_context_reread_user(login->given);
+    char *user = login->reread_user != NULL ? login->reread_user(login->given) : NULL;
     if (user == NULL || strcmp(user, login->user) == 0) {
         free(user);
         return false;

@@ -7,8 +7,9 @@
 #include "rpc/client/client.h"
 
 struct cli_login {
-    const char *given; /* the user of the flags */
-    char *user;        /* NAME:PASSWORD; empty: nobody who can log in */
+    const char *given;            /* the user of the flags */
+    cli_user_reader *reread_user; /* likewise */
+    char *user;                   /* NAME:PASSWORD; empty: nobody who can log in */
     bool is_done;
     char token[RPC_TOKEN_BYTES_MAX]; /* once it is done; empty: nobody needs to log in */
 };

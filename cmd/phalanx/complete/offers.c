@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "phalanx/commands.h"
 #include "phalanx/complete/remote.h"
-#include "phalanx/shared/context.h"
+#include "phalanx/shared/context_file.h"
 
 #include <ctype.h>
 #include <stdlib.h>

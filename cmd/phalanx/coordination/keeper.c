@@ -2,9 +2,9 @@
 
 #include "os/clock.h"
 #include "os/thread.h"
-#include "phalanx/coordination/lease.h"
 #include "phalanx/line/ignored_signal.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/lease_requests.h"
 
 #include <errno.h>
 #include <poll.h>

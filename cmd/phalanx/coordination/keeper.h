@@ -5,7 +5,7 @@
 #define PHALANX_CLI_KEEPER_H
 
 #include "phalanx/client/caller.h"
-#include "phalanx/commands.h"
+#include "phalanx/line/invocation.h"
 #include "phalanx/shared/process/job.h"
 
 struct cli_keeper;

@@ -1,42 +1,16 @@
-/* lease grant, revoke, keep-alive, list, show; and compact, which is as simple. */
-#include "phalanx/coordination/lease.h"
-
+/* lease grant, revoke, keep-alive, list, show. */
 #include "os/clock.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/lease_requests.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <time.h>
 
-enum cli_exit cli_lease_grant(struct cli_caller *caller, const char *command, int64_t ttl_s,
-                              struct kv_response *ret_response) {
-    const struct kv_request request = {.operation = KV_LEASE_GRANT, .ttl_s = ttl_s};
-    return cli_caller_etcd(caller, command, &request, NULL, true, ret_response);
-}
-
-enum cli_exit cli_lease_revoke(struct cli_caller *caller, const char *command, int64_t lease) {
-    const struct kv_request request = {.operation = KV_LEASE_REVOKE, .lease = lease};
-    struct kv_response response;
-    return cli_caller_etcd(caller, command, &request, NULL, true, &response);
-}
-
-enum cli_exit cli_lease_renew(struct cli_caller *caller, const char *command, int64_t lease,
-                              int64_t *ret_ttl_s) {
-    const struct kv_request request = {.operation = KV_LEASE_RENEW, .lease = lease};
-    struct kv_response response;
-    enum cli_exit end = cli_caller_etcd(caller, command, &request, NULL, true, &response);
-    if (end != CLI_EXIT_OK)
-        return end;
-    *ret_ttl_s = response.ttl_s;
-    return response.ttl_s > 0 ? CLI_EXIT_OK : CLI_EXIT_NOT_FOUND;
-}
-
-/* ---- Commands ------------------------------------------------------------------------------ */
-
 struct order {
     const struct cli_invocation *invocation;
-    int64_t number; /* seconds, a lease or a revision */
+    int64_t number; /* seconds, or a lease */
 };
 
 static enum cli_exit no_such_lease(const struct order *order) {
@@ -190,50 +164,4 @@ static enum cli_exit show(void *context, struct cli_caller *caller) {
 
 enum cli_exit cli_run_lease_show(const struct cli_invocation *invocation) {
     return run_with_lease(invocation, show);
-}
-
-/* ---- compact ------------------------------------------------------------------------------- */
-
-static void print_compacted(const struct order *order, int64_t revision) {
-    printf(order->invocation->flags->is_json ? "{\"compact_revision\":%" PRId64 "}\n"
-                                             : "compacted revision %" PRId64 "\n",
-           revision);
-}
-
-static enum cli_exit compact(void *context, struct cli_caller *caller) {
-    const struct order *order = context;
-    const struct kv_request request = {.operation = KV_COMPACT, .revision = order->number};
-    struct kv_response response;
-    enum cli_exit end = cli_caller_etcd(caller, "compact", &request, NULL, false, &response);
-    if (end == CLI_EXIT_OK)
-        print_compacted(order, order->number);
-    return end;
-}
-
-/* The revision exists, so OUT_OF_RANGE means that it is compacted already. */
-static enum cli_exit compact_now(void *context, struct cli_caller *caller) {
-    const struct kv_request read = {.operation = KV_RANGE,
-                                    .range = {.span.key = kv_smallest_key(),
-                                              .is_count_only = true}};
-    struct kv_response response;
-    enum cli_exit end = cli_caller_etcd(caller, "compact", &read, NULL, true, &response);
-    if (end != CLI_EXIT_OK)
-        return end;
-    const struct kv_request request = {.operation = KV_COMPACT, .revision = response.revision};
-    cli_caller_expect(caller, RPC_OUT_OF_RANGE);
-    end = cli_caller_etcd(caller, "compact", &request, NULL, true, &response);
-    if (end != CLI_EXIT_OK && cli_caller_code(caller) != RPC_OUT_OF_RANGE)
-        return end;
-    print_compacted(context, request.revision);
-    return CLI_EXIT_OK;
-}
-
-enum cli_exit cli_run_compact(const struct cli_invocation *invocation) {
-    char *end = NULL;
-    if (strcmp(invocation->arguments[0], "now") == 0)
-        return run(invocation, compact_now, 0);
-    long long revision = strtoll(invocation->arguments[0], &end, 10);
-    if (revision > 0 && revision < INT64_MAX && *end == '\0')
-        return run(invocation, compact, revision);
-    return CLI_USAGE("compact: %s: must be a revision, or now", invocation->arguments[0]);
 }

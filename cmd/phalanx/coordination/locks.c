@@ -4,6 +4,7 @@
 #include "backup/times.h"
 #include "os/clock.h"
 #include "phalanx/client/batch.h"
+#include "phalanx/commands.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/inspect.h"
 

@@ -3,7 +3,7 @@
 #define PHALANX_CLI_LOCKS_H
 
 #include "phalanx/client/caller.h"
-#include "phalanx/commands.h"
+#include "phalanx/line/invocation.h"
 
 /* Prints the holder of the lock queue `prefix` to stderr. If the server gives no details, prints
  * only the key of `holder`. `holder` may point into the last response of `caller`. */

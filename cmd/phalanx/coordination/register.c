@@ -2,6 +2,7 @@
  * revoking its lease, which spares a key that a successor has written since. */
 #include "os/clock.h"
 #include "phalanx/client/wait.h"
+#include "phalanx/commands.h"
 #include "phalanx/coordination/keeper.h"
 #include "phalanx/output/output.h"
 

@@ -1,5 +1,6 @@
 /* history: prints the versions of one key, the oldest first. */
 #include "base/container.h"
+#include "phalanx/commands.h"
 #include "phalanx/line/argument.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/past/origin.h"

@@ -1,10 +1,11 @@
 /* undo: lists the changes under a prefix in groups, each with the command that undoes it. */
 #include "backup/times.h"
 #include "base/container.h"
+#include "phalanx/commands.h"
+#include "phalanx/history/restore.h"
 #include "phalanx/line/argument.h"
 #include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
-#include "phalanx/shared/past/past.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

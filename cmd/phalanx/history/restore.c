@@ -1,5 +1,6 @@
 /* undo -revisions: saves the old values in a spool, then reverts each key that is unchanged
  * since. */
+#include "phalanx/history/restore.h"
 #include "base/container.h"
 #include "base/prefix.h"
 #include "base/sha256.h"
@@ -7,7 +8,6 @@
 #include "phalanx/client/batch.h"
 #include "phalanx/history/timeline.h"
 #include "phalanx/output/output.h"
-#include "phalanx/shared/past/past.h"
 #include "phalanx/shared/spool.h"
 
 #include <inttypes.h>

@@ -1,4 +1,5 @@
 /* du: what fills the store. */
+#include "phalanx/commands.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/inspect.h"
 

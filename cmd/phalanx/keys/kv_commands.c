@@ -1,10 +1,10 @@
 /* put, get, delete: mostly one request each. */
 #include "phalanx/client/listing.h"
 #include "phalanx/commands.h"
-#include "phalanx/coordination/lease.h"
 #include "phalanx/line/argument.h"
 #include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/lease_requests.h"
 #include "phalanx/shared/past/origin.h"
 
 #include <inttypes.h>

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "phalanx/commands.h"
+#include "phalanx/line/invocation.h"
 
 #include <stdbool.h>
 

@@ -95,6 +95,10 @@ _Static_assert(CLI_FLAG_COUNT <= 128, "a set of flags has 128 bits");
      CLI_FLAG_BIT(CLI_FLAG_TLS_CERT) | CLI_FLAG_BIT(CLI_FLAG_TLS_KEY) | \
      CLI_FLAG_BIT(CLI_FLAG_TLS_CA) | CLI_FLAG_BIT(CLI_FLAG_TLS_NAME))
 
+/* Returns the NAME:PASSWORD that the file has now from which `user` was read, or NULL. The caller
+ * frees the result. Any thread may call it. */
+typedef char *cli_user_reader(const char *user);
+
 struct cli_flags {
     cli_flag_set given; /* set of those on the command line; the others have their defaults */
     size_t dashes_at;   /* the number of arguments before --, with the command; 0: there is no -- */
@@ -106,6 +110,7 @@ struct cli_flags {
     const char *tls_name; /* or empty */
     const char *user;     /* NAME:PASSWORD; on the command line maybe only NAME. Empty: nobody */
     const char *token;    /* of a login, if there is no user; or empty */
+    cli_user_reader *reread_user; /* NULL: `user` is from no file */
     bool is_json;
     uint64_t timeout_ms;
     bool is_stale;

@@ -1,5 +1,6 @@
 /* reads, reads set and remove: which members answer linearizable reads, and of which keys. */
 #include "phalanx/client/caller.h"
+#include "phalanx/commands.h"
 #include "phalanx/line/argument.h"
 #include "phalanx/membership/places.h"
 #include "phalanx/output/output.h"

@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_FROM_ETCD_H
 #define PHALANX_CLI_FROM_ETCD_H
 
-#include "phalanx/commands.h"
+#include "phalanx/line/invocation.h"
 
 enum cli_exit cli_import_etcd(const struct cli_invocation *invocation);
 

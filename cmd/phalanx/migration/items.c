@@ -1,8 +1,8 @@
 #include "phalanx/migration/items.h"
 
 #include "os/text_file.h"
-#include "phalanx/migration/export.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/export_format.h"
 #include "phalanx/shared/spool.h"
 
 #include <errno.h>

@@ -3,7 +3,7 @@
 #define PHALANX_CLI_ITEMS_H
 
 #include "phalanx/client/batch.h"
-#include "phalanx/commands.h"
+#include "phalanx/line/invocation.h"
 
 #include <stdio.h>
 

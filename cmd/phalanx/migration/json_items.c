@@ -1,8 +1,8 @@
 /* Reads items from JSON: the output of `export`, `scan`, `etcdctl get`, grpcurl and `consul kv
  * export`, an array of items, or one item after another. This file walks the outer brackets, so
  * that an export need not fit in memory; json-c parses all that is inside. */
-#include "phalanx/migration/export.h"
 #include "phalanx/migration/items.h"
+#include "phalanx/shared/export_format.h"
 
 #include <json-c/json.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #define PHALANX_CLI_INSPECT_H
 
 #include "kv/inspect.h"
-#include "phalanx/commands.h"
+#include "phalanx/line/invocation.h"
 
 typedef void cli_inspected_printer(const struct cli_flags *flags, struct bytes prefix,
                                    const struct kv_inspected *inspected);

@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_SOURCES_H
 #define PHALANX_CLI_SOURCES_H
 
-#include "phalanx/commands.h"
+#include "phalanx/line/invocation.h"
 #include "phalanx/output/progress.h"
 #include "recovery/recovery.h"
 

@@ -1,7 +1,6 @@
 #include "phalanx/config/mirror/files.h"
 
 #include "base/mix.h"
-#include "base/prefix.h"
 #include "os/file_attributes.h"
 
 #include <errno.h>
@@ -9,33 +8,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
-
-bool mirror_name_is_valid(struct bytes name) {
-    if (name.len == 0 || name.len >= PATH_MAX || memchr(name.data, '\0', name.len))
-        return false;
-    for (size_t start = 0, end = 0; end <= name.len; end++) {
-        if (end < name.len && name.data[end] != '/')
-            continue;
-        const struct bytes part = bytes_of(name.data + start, end - start);
-        if (part.len > NAME_MAX || has_prefix(bytes_of_text(".."), part) ||
-            has_prefix(part, bytes_of_text(MIRROR_STATE_PREFIX)))
-            return false;
-        start = end + 1;
-    }
-    return true;
-}
-
-int mirror_parent_open(int root, const char *name) {
-    int parent = fcntl(root, F_DUPFD_CLOEXEC, 0);
-    for (const char *slash; parent >= 0 && (slash = strchr(name, '/')); name = slash + 1) {
-        char part[NAME_MAX + 1];
-        (void)snprintf(part, sizeof part, "%.*s", (int)(slash - name), name);
-        int next = openat(parent, part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        (void)close(parent);
-        parent = next;
-    }
-    return parent;
-}
 
 bool mirror_remove(int root, const char *name, int flags) {
     int parent = mirror_parent_open(root, name);

@@ -4,17 +4,9 @@
 #define PHALANX_CLI_MIRROR_FILES_H
 
 #include "base/bytes.h"
+#include "phalanx/shared/mirrors/file_name.h"
 
 #include <sys/stat.h>
-
-/* Names that begin like this hold the state of a mirror. */
-#define MIRROR_STATE_PREFIX ".phalanx-mirror"
-
-/* Whether `name` is a relative path without an empty, reserved or overlong part, "." or "..". */
-bool mirror_name_is_valid(struct bytes name);
-
-/* Opens the directory that holds `name`, for use with basename(name). Returns -1 on failure. */
-int mirror_parent_open(int root, const char *name);
 
 /* As unlinkat(), but durable. A name that is missing counts as removed. */
 bool mirror_remove(int root, const char *name, int flags);

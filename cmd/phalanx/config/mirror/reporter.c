@@ -2,8 +2,8 @@
 
 #include "os/clock.h"
 #include "os/thread.h"
-#include "phalanx/coordination/lease.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/lease_requests.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

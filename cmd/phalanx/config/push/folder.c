@@ -1,8 +1,8 @@
 #include "phalanx/config/push/folder.h"
 
 #include "base/prefix.h"
-#include "phalanx/config/mirror/files.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/mirrors/file_name.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -2,6 +2,7 @@
  * deleted only if it has nothing that the user could lose. */
 #include "base/arena.h"
 #include "os/clock.h"
+#include "phalanx/commands.h"
 #include "phalanx/keys/edit/draft.h"
 #include "phalanx/keys/edit/editor.h"
 #include "phalanx/keys/edit/json_syntax.h"

@@ -1,6 +1,6 @@
 /* Leases, for the commands that need one of their own. */
-#ifndef PHALANX_CLI_LEASE_H
-#define PHALANX_CLI_LEASE_H
+#ifndef PHALANX_CLI_LEASE_REQUESTS_H
+#define PHALANX_CLI_LEASE_REQUESTS_H
 
 #include "phalanx/client/caller.h"
 
