@@ -37,6 +37,8 @@ static const struct rule {
     {RPC_INVALID_ARGUMENT, "", CLI_BACK_OFF, REFUSED, CLI_EXIT_ERROR},
     {RPC_PERMISSION_DENIED, "", CLI_BACK_OFF, REFUSED, CLI_EXIT_ERROR},
     {RPC_UNIMPLEMENTED, "", CLI_BACK_OFF, REFUSED, CLI_EXIT_ERROR},
+    {RPC_RESOURCE_EXHAUSTED, "eceived message larger than max", CLI_BACK_OFF, REFUSED,
+     CLI_EXIT_ERROR}, /* only etcd begins it in lower case */
 
     /* One side of a dial has refused the other's certificate. */
     {RPC_UNAVAILABLE, RPC_AFTER_HANDSHAKE, CLI_BACK_OFF, REFUSED, CLI_EXIT_UNAVAILABLE},

@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* ---- JSON ---------------------------------------------------------------------------------- */
@@ -140,11 +141,25 @@ void cli_print_item(FILE *out, const struct kv_item *item, enum cli_encoding enc
 
 void cli_error(const char *format, ...) {
     va_list arguments;
+    char *text = NULL, *line = NULL;
+    size_t line_len = 0;
     va_start(arguments, format);
-    fputs("phalanx: ", stderr);
-    vfprintf(stderr, format, arguments);
-    putc('\n', stderr);
+    CHECK(vasprintf(&text, format, arguments) >= 0);
     va_end(arguments);
+    FILE *out = open_memstream(&line, &line_len);
+    CHECK(out != NULL);
+    for (struct bytes rest = bytes_of_text(text); rest.len > 0;) {
+        size_t len = cli_printable_length(rest);
+        if (len > 0)
+            fwrite(rest.data, 1, len, out);
+        else
+            print_escape(out, rest.data[len++]);
+        rest = bytes_of(rest.data + len, rest.len - len);
+    }
+    CHECK(fclose(out) == 0);
+    fprintf(stderr, "phalanx: %s\n", line);
+    free(line);
+    free(text);
 }
 
 void cli_error_hiding_secrets(const char *format, ...) {

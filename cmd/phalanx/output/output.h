@@ -53,7 +53,8 @@ void cli_print_line_bytes(FILE *out, struct bytes bytes, enum cli_encoding encod
 void cli_print_item(FILE *out, const struct kv_item *item, enum cli_encoding encoding,
                     bool has_value);
 
-/* `phalanx: ` and the text, on stderr, as one line. */
+/* `phalanx: ` and the text, on stderr, as one line. What is not printable is escaped, so the text
+ * may quote any file name. Backslashes stay, because it may also quote a key that is escaped. */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* The same for a wrong command line. Evaluates to the exit status, like FAILURE(). */
 #define CLI_USAGE(...) (cli_error(__VA_ARGS__), CLI_EXIT_USAGE)

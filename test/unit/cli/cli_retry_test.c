@@ -156,6 +156,20 @@ static void any_write_goes_on_after_a_learner_has_refused_it(void **state) {
     assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_UNKNOWN);
 }
 
+static void a_request_that_is_too_large_fails_at_once_but_an_overload_is_retried(void **state) {
+    (void)state;
+    const struct rpc_outcome too_large[] = {
+        {RPC_RESOURCE_EXHAUSTED, .detail = "Received message larger than max (9 vs. 2)"},
+        {RPC_RESOURCE_EXHAUSTED, .detail = "grpc: received message larger than max (9 vs. 2)"},
+    };
+    struct cli_retry retry = {.is_write = true, .has_request_id = true};
+    for (size_t i = 0; i < sizeof too_large / sizeof too_large[0]; i++) {
+        assert_false(cli_retry_next(&retry, &too_large[i]));
+        assert_int_equal(cli_retry_exit(&retry), CLI_EXIT_ERROR);
+    }
+    assert_true(next(&retry, RPC_RESOURCE_EXHAUSTED, true));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reads_are_repeated_whenever_it_may_help),
@@ -169,6 +183,7 @@ int main(void) {
         cmocka_unit_test(what_names_nobody_is_told_apart),
         cmocka_unit_test(the_text_tells_errors_with_one_code_apart),
         cmocka_unit_test(any_write_goes_on_after_a_learner_has_refused_it),
+        cmocka_unit_test(a_request_that_is_too_large_fails_at_once_but_an_overload_is_retried),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

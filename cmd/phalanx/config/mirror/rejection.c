@@ -60,7 +60,8 @@ bool mirror_rejection_applies(struct mirror_rejection *r, int64_t revision) {
         return false;
     }
     if (!is_announced) {
-        cli_error("mirror: an earlier check of these files ended with:\n%s", r->output.text);
+        cli_error("mirror: an earlier check of these files ended with:");
+        (void)fprintf(stderr, "%s\n", r->output.text); /* as the check has printed it */
         announce(r, revision);
     }
     r->is_reused = true;
