@@ -5,9 +5,9 @@
 #include "base/prefix.h"
 #include "base/sha256.h"
 #include "kv/inspect.h"
-#include "phalanx/client/batch.h"
 #include "phalanx/history/timeline.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/folder/commit.h"
 #include "phalanx/shared/spool.h"
 
 #include <inttypes.h>
@@ -75,12 +75,10 @@ struct undo {
     uint64_t revision_count; /* that the writes have created */
     struct cli_progress progress;
     struct json json;
-    struct kv_op ops[CLI_BATCH_GUARDED_MAX]; /* a key and its value share a buffer */
+    struct cli_write batch[CLI_BATCH_GUARDED_MAX]; /* a key and its value share a buffer */
     size_t op_count;
     size_t op_bytes;
     int64_t lease; /* of all puts among them */
-    struct kv_compare guards[CLI_BATCH_GUARDED_MAX];
-    struct kv_op guarded[CLI_BATCH_GUARDED_MAX];
 };
 
 /* ---- Saving ---------------------------------------------------------------------------------- */
@@ -205,41 +203,30 @@ static uint64_t reverted_count(const struct undo *u) {
     return u->counts[RESTORED] + u->counts[REMOVED];
 }
 
-/* Sends a part of the batch, in halves if it exceeds a limit of the servers. Each key has a nested
- * transaction of its own. The preview sends the same comparisons without the writes. */
-static enum cli_exit send_guarded(struct undo *u, size_t first, size_t count) {
+static void tell_result(void *context, const struct cli_write *write, bool is_applied) {
+    if (is_applied)
+        tell(context, write->key, write->is_delete ? REMOVED : RESTORED);
+    else
+        tell(context, write->key, write->mod_revision == 0 ? PRESENT : CHANGED);
+}
+
+/* Sends a part of the batch, in halves if it exceeds a limit of the servers. */
+static enum cli_exit send_guarded(struct undo *u, const struct cli_write *writes, size_t count) {
     struct cli_caller *caller = u->past.caller;
-    struct kv_op lists[CLI_BATCH_LIST_OPS];
-    struct kv_response response = {0};
-    for (size_t i = first; i < first + count; i++)
-        u->guarded[i] = (struct kv_op){KV_OP_TXN, .txn = {&u->guards[i], 1, &u->ops[i], u->writes}};
-    const struct kv_txn txn = cli_batch_nest(&u->guarded[first], count, lists);
+    struct cli_commit commit = {"undo", writes, count, .is_preview = !u->writes};
+    uint64_t reverted_before = reverted_count(u);
     if (u->is_atomic) /* a slow link gets as much time as for separate batches */
-        cli_caller_set_timeout(caller,
-                               u->past.flags->timeout_ms * (1 + kv_txn_size(&txn) / BATCH_BYTES));
-    if (count > 1)
-        cli_caller_expect_too_large(caller);
-    enum cli_exit end = cli_batch_commit(caller, "undo", &txn, &response);
-    if (cli_caller_was_too_large(caller)) {
-        end = send_guarded(u, first, count / 2);
-        return end == CLI_EXIT_OK ? send_guarded(u, first + count / 2, count - count / 2) : end;
+        cli_caller_set_timeout(caller, u->past.flags->timeout_ms * (1 + u->op_bytes / BATCH_BYTES));
+    enum cli_exit end = cli_commit_each(&commit, caller, false, tell_result, u);
+    if (commit.is_too_large) {
+        end = send_guarded(u, writes, count / 2);
+        return end == CLI_EXIT_OK ? send_guarded(u, writes + count / 2, count - count / 2) : end;
     }
     bool has_ended = cli_caller_code(caller) == RPC_NOT_FOUND;
-    if (end != CLI_EXIT_OK && !has_ended)
-        return end;
-    uint64_t reverted_before = reverted_count(u);
-    for (size_t i = 0; i < count; i++) {
-        const struct kv_result *results = response.result.results;
-        const struct kv_compare *guard = &u->guards[first + i];
-        if (has_ended)
-            tell(u, guard->span.key, LEASE_ENDED);
-        else if (results[i / CLI_BATCH_LIST_OPS].results[i % CLI_BATCH_LIST_OPS].is_success)
-            tell(u, guard->span.key, u->ops[first + i].kind == KV_OP_PUT ? RESTORED : REMOVED);
-        else
-            tell(u, guard->span.key, guard->number == 0 ? PRESENT : CHANGED);
-    }
+    for (size_t i = 0; has_ended && i < count; i++)
+        tell(u, writes[i].key, LEASE_ENDED);
     u->revision_count += u->writes && reverted_count(u) > reverted_before;
-    return CLI_EXIT_OK;
+    return has_ended ? CLI_EXIT_OK : end;
 }
 
 static enum cli_exit send_batch(struct undo *u) {
@@ -250,11 +237,11 @@ static enum cli_exit send_batch(struct undo *u) {
         end = cli_caller_etcd(u->past.caller, "undo", &lease, NULL, true, &response);
     bool has_ended = response.ttl_s < 0;
     if (end == CLI_EXIT_OK && !has_ended)
-        end = send_guarded(u, 0, u->op_count);
+        end = send_guarded(u, u->batch, u->op_count);
     for (size_t i = 0; i < u->op_count; i++) {
         if (has_ended)
-            tell(u, u->guards[i].span.key, LEASE_ENDED);
-        free((void *)u->guards[i].span.key.data);
+            tell(u, u->batch[i].key, LEASE_ENDED);
+        free((void *)u->batch[i].key.data);
     }
     cli_progress_add(&u->progress, u->op_count, u->op_bytes);
     u->op_count = u->op_bytes = 0;
@@ -313,9 +300,9 @@ static bool is_at_limit(const struct undo *u) {
 /* Queues a write for the item, or skips it. Takes ownership of the item's memory. */
 static enum cli_exit take_item(struct undo *u, const struct record *record,
                                const struct kv_item *item) {
-    struct kv_compare guard = {.span.key = item->key, .target = KV_COMPARE_MOD};
+    int64_t expected = 0;
     enum cli_exit end = CLI_EXIT_OK;
-    enum fate fate = decide(u, record, item, &guard.number);
+    enum fate fate = decide(u, record, item, &expected);
     int64_t lease = fate == RESTORED ? item->lease : 0;
     bool reverts = fate == RESTORED || fate == REMOVED;
     size_t bytes = item->key.len + item->value.len;
@@ -329,10 +316,8 @@ static enum cli_exit take_item(struct undo *u, const struct record *record,
         free((void *)item->key.data);
         return end;
     }
-    u->guards[u->op_count] = guard;
-    u->ops[u->op_count++] = fate == REMOVED
-                                ? (struct kv_op){KV_OP_DELETE, .delete.span.key = item->key}
-                                : (struct kv_op){KV_OP_PUT, .put = {item->key, item->value, lease}};
+    u->batch[u->op_count++] =
+        (struct cli_write){item->key, item->value, expected, lease, .is_delete = fate == REMOVED};
     u->op_bytes += bytes;
     u->lease = lease;
     return end;

@@ -73,6 +73,11 @@ enum cli_flag {
     CLI_FLAG_HOSTNAME,
     CLI_FLAG_HOSTS,
     CLI_FLAG_SPLIT,
+    CLI_FLAG_DIFF,
+    CLI_FLAG_FAILS_ON_DIFFERENCE, /* the name of CLI_FLAG_CHECK, without a command */
+    CLI_FLAG_FROM_CONTEXT,
+    CLI_FLAG_OVERWRITE,
+    CLI_FLAG_INCLUDE_PRIVATE,
     CLI_FLAG_ALLOW_PLAINTEXT,
     CLI_FLAG_STRICT,
     CLI_FLAG_IGNORE_NOTICES,
@@ -130,7 +135,7 @@ struct cli_flags {
     bool is_long;
     bool is_recursive;
     bool is_dry_run;
-    bool deletes; /* push: keys without a file are deleted */
+    bool deletes; /* push and cp: keys that the source lacks are deleted */
     bool wants_origin;
     uint64_t before_at_ms;      /* since 1970; 0: not given */
     bool wants_all;             /* the whole cluster */
@@ -166,6 +171,11 @@ struct cli_flags {
     int64_t hosts_min;      /* when given: the number, or how many names there are */
     const char *host_names; /* separated by commas; NULL: -hosts gave none */
     bool may_split;
+    bool wants_diff;
+    bool fails_on_difference;
+    const char *from_context; /* NULL: not given */
+    bool may_overwrite;
+    bool includes_private;
     uint64_t exec_timeout_ms; /* 0: none, or not given */
     bool allows_plaintext;
     bool is_strict;

@@ -2,6 +2,7 @@
 
 #include "base/failure.h"
 #include "base/text.h"
+#include "phalanx/shared/folder/commit.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -57,21 +58,11 @@ static void respond_with_failure(const struct edit *edit, enum cli_exit end) {
 
 /* ---- Writes ---------------------------------------------------------------------------------- */
 
-static void swap(const struct edit *edit, const struct kv_op *op) {
-    const struct kv_compare is_unchanged = {.span.key = edit->key,
-                                            .target = KV_COMPARE_MOD,
-                                            .relation = KV_EQUAL,
-                                            .number = edit->revision};
-    const struct kv_txn txn = {.compares = &is_unchanged,
-                               .compare_count = 1,
-                               .success = op,
-                               .success_count = 1};
-    const struct kv_request request = {.operation = KV_TXN};
-    struct kv_response response;
-    enum cli_exit end =
-        cli_caller_etcd(edit->editor->caller, COMMAND, &request, &txn, false, &response);
+static void swap(const struct edit *edit, const struct cli_write *write) {
+    struct cli_commit commit = {COMMAND, write, .count = 1};
+    enum cli_exit end = cli_commit_one(&commit, edit->editor->caller, false);
     if (end == CLI_EXIT_OK)
-        respond_with_revision(edit, response.result.is_success ? 200 : 409, response.revision);
+        respond_with_revision(edit, commit.has_conflict ? 409 : 200, commit.revision);
     else
         respond_with_failure(edit, end);
 }
@@ -79,11 +70,8 @@ static void swap(const struct edit *edit, const struct kv_op *op) {
 /* `lease` applies only if the key does not exist. */
 static void swap_value(const struct edit *edit, struct bytes value, int64_t lease) {
     bool exists = edit->revision != 0;
-    const struct kv_put put = {.key = edit->key,
-                               .value = value,
-                               .lease = exists ? 0 : lease,
-                               .keeps_lease = exists};
-    swap(edit, &(struct kv_op){.kind = KV_OP_PUT, .put = put});
+    swap(edit, &(struct cli_write){edit->key, value, edit->revision, .lease = exists ? 0 : lease,
+                                   .keeps_lease = exists});
 }
 
 static void serve_put(const struct edit *edit) {
@@ -97,7 +85,7 @@ static void serve_put(const struct edit *edit) {
 }
 
 static void serve_delete(const struct edit *edit) {
-    swap(edit, &(struct kv_op){.kind = KV_OP_DELETE, .delete.span.key = edit->key});
+    swap(edit, &(struct cli_write){edit->key, .mod_revision = edit->revision, .is_delete = true});
 }
 
 static bool read_revision(const struct http_exchange *exchange, const char *name,

@@ -12,11 +12,12 @@
 #define PAUSE_MS 50 /* between two reads, so that a burst of reports causes few */
 
 static enum cli_exit read_reports(struct push_rollout *r, const char *command) {
-    const struct bytes pushed = bytes_of_text(r->pushed->folder->prefix);
+    const struct bytes pushed = bytes_of_text(r->pushed->target.path);
     enum cli_exit end = mirror_hosts_read(&r->all, r->caller, command, r->scope);
     for (size_t i = 0; i < r->all.count; i++) {
         struct mirror_host *host = r->all.hosts[i];
-        host->is_ignored = !has_prefix(host->prefix, pushed) && !has_prefix(pushed, host->prefix);
+        bool is_subfolder = !r->pushed->target.is_key && has_prefix(host->prefix, pushed);
+        host->is_ignored = !is_subfolder && !has_prefix(pushed, host->prefix);
     }
     return end;
 }
@@ -24,17 +25,21 @@ static enum cli_exit read_reports(struct push_rollout *r, const char *command) {
 /* Mirrors of a parent folder get the pushed files too. So this reads the reports of the outermost
  * folder that the user has permission for. */
 enum cli_exit push_rollout_begin(struct push_rollout *r, struct cli_caller *caller,
-                                 const struct push_changes *pushed) {
-    char own[KEY_BYTES_MAX + 1];
+                                 const struct cli_changes *pushed, const struct cli_flags *flags) {
+    char own[KEY_BYTES_MAX + 1], command[64];
     r->pushed = pushed;
+    r->command = pushed->source->command;
+    r->flags = flags;
     r->caller = caller;
-    if (!mirror_report_key(pushed->folder->prefix, "", own))
-        return CLI_USAGE("push: PREFIX is too long to have reports, so -wait cannot work");
+    (void)snprintf(command, sizeof command, "%s: nothing was changed", r->command);
+    if (!mirror_report_key(pushed->target.path, "", own))
+        return CLI_USAGE("%s: the target is too long to have reports, so -wait cannot work",
+                         r->command);
     for (const char *rest = own + strlen(MIRROR_REPORTS);;) {
         rest = strchr(rest, '/') + 1;
         (void)snprintf(r->scope, sizeof r->scope, "%.*s", (int)(rest - own), own);
         cli_caller_expect(caller, *rest != '\0' ? RPC_PERMISSION_DENIED : RPC_OK);
-        enum cli_exit end = read_reports(r, "push: nothing was changed");
+        enum cli_exit end = read_reports(r, command);
         r->start_revision = r->all.revision;
         if (*rest == '\0' || cli_caller_code(caller) != RPC_PERMISSION_DENIED)
             return end;
@@ -45,22 +50,21 @@ enum cli_exit push_rollout_begin(struct push_rollout *r, struct cli_caller *call
 
 /* Fails if the keys at this later revision no longer equal the folder. Other keys may change. */
 static enum cli_exit verify_later(struct push_rollout *r, int64_t revision) {
-    struct push_changes later = {r->pushed->flags, r->pushed->folder, .is_silent = true};
+    bool is_equal = false;
     if (revision == r->equal_revision)
         return CLI_EXIT_OK;
     cli_caller_expect(r->caller, RPC_OUT_OF_RANGE);
-    enum cli_exit end = push_changes_find(&later, r->caller, revision);
+    enum cli_exit end = cli_changes_verify(r->pushed, r->caller, &revision, &is_equal);
     if (cli_caller_code(r->caller) == RPC_OUT_OF_RANGE)
-        end = push_changes_find(&later, r->caller, 0);
-    if (end == CLI_EXIT_OK && later.count > 0) {
-        cli_error("push: another client has changed %s since this push, so the hosts get other "
-                  "files; run one push at a time",
-                  later.folder->prefix);
+        end = cli_changes_verify(r->pushed, r->caller, &(int64_t){0}, &is_equal);
+    if (end == CLI_EXIT_OK && !is_equal) {
+        cli_error("%s: another client has changed %s since this %s, so the hosts get other "
+                  "files; run one %s at a time",
+                  r->command, r->pushed->target.path, r->command, r->command);
         end = CLI_EXIT_ERROR;
     }
     if (end == CLI_EXIT_OK)
         r->equal_revision = revision;
-    arena_close(&later.arena);
     return end;
 }
 
@@ -74,10 +78,10 @@ static enum cli_exit look_up_content(struct push_rollout *r, struct bytes prefix
                                           .limit = 1, .order = KV_SORT_DESCENDING,
                                           .target = KV_SORT_BY_MOD, .is_keys_only = true}};
     cli_caller_expect(r->caller, RPC_OUT_OF_RANGE);
-    enum cli_exit end = cli_caller_etcd(r->caller, "push", &newest, NULL, true, &response);
+    enum cli_exit end = cli_caller_etcd(r->caller, r->command, &newest, NULL, true, &response);
     newest.range.revision = 0; /* in case of a compaction */
     if (cli_caller_code(r->caller) == RPC_OUT_OF_RANGE)
-        end = cli_caller_etcd(r->caller, "push", &newest, NULL, true, &response);
+        end = cli_caller_etcd(r->caller, r->command, &newest, NULL, true, &response);
     if (end != CLI_EXIT_OK)
         return end;
     r->content.prefix = prefix;
@@ -109,7 +113,7 @@ static enum cli_exit judge(struct push_rollout *r, const struct mirror_host *hos
     } else if (report->target_revision < r->pushed->revision) {
         struct bytes prefix = host->prefix;
         int64_t key_count = report->key_count;
-        if (report->lacks_slash && prefix.len > strlen(r->pushed->folder->prefix)) {
+        if (report->lacks_slash && prefix.len > strlen(r->pushed->target.path)) {
             prefix.len--; /* a mirror of c/web- gets the file web-1 from a push to c/ */
             key_count += report->neighbor_count;
         }
@@ -124,9 +128,10 @@ static enum cli_exit judge(struct push_rollout *r, const struct mirror_host *hos
 /* ---- Waiting --------------------------------------------------------------------------------- */
 
 static enum cli_exit update_verdicts(struct push_rollout *r) {
-    enum cli_exit end = read_reports(r, "push");
+    enum cli_exit end = read_reports(r, r->command);
     if (end == CLI_EXIT_OK && r->all.cluster_id != r->pushed->cluster_id) {
-        cli_error("push: the cluster was restored or replaced after this push; push again");
+        cli_error("%s: the cluster was restored or replaced after this %s; %s again", r->command,
+                  r->command, r->command);
         return CLI_EXIT_ERROR;
     }
     for (size_t i = 0; end == CLI_EXIT_OK && i < r->all.count; i++) {
@@ -145,25 +150,25 @@ static enum cli_exit update_verdicts(struct push_rollout *r) {
 }
 
 enum cli_exit push_rollout_wait(struct push_rollout *r) {
-    uint64_t give_up_at_ms = clock_ms() + r->pushed->flags->wait_ms;
-    struct mirror_tally tally = mirror_tally(&r->all, r->pushed->flags);
+    uint64_t give_up_at_ms = clock_ms() + r->flags->wait_ms;
+    struct mirror_tally tally = mirror_tally(&r->all, r->flags);
     (void)cli_output_flush();
     if (tally.missing > 0)
-        cli_error("push: waiting for hosts that run `phalanx mirror -report`: %zu of %zu so far",
-                  tally.total, tally.total + tally.missing);
+        cli_error("%s: waiting for hosts that run `phalanx mirror -report`: %zu of %zu so far",
+                  r->command, tally.total, tally.total + tally.missing);
     for (;;) {
         enum cli_exit end = update_verdicts(r);
         if (end != CLI_EXIT_OK && !cli_exit_is_outage(end) &&
             cli_caller_code(r->caller) != RPC_OUT_OF_RANGE)
             return end;
-        tally = mirror_tally(&r->all, r->pushed->flags);
+        tally = mirror_tally(&r->all, r->flags);
         bool is_settled = !tally.has_undecided_mirror && (tally.missing == 0 || tally.failed > 0);
         if ((end == CLI_EXIT_OK && is_settled) || clock_ms() >= give_up_at_ms)
             return push_conclude(r);
         const struct rpc_watch_request changes = {bytes_of_text(r->scope), true,
                                                   .from = r->all.revision + 1};
         if (end == CLI_EXIT_OK) /* after a failure, the next read fails too */
-            (void)cli_wait_for_change(r->caller, "push", changes, give_up_at_ms);
+            (void)cli_wait_for_change(r->caller, r->command, changes, give_up_at_ms);
         (void)poll(NULL, 0, PAUSE_MS);
     }
 }

@@ -1,13 +1,15 @@
-/* push -wait: follows the hosts' reports until each has a verdict on the pushed content. */
+/* -wait of push and cp: follows the hosts' reports until each has a verdict on the pushed content. */
 #ifndef PHALANX_CLI_PUSH_ROLLOUT_H
 #define PHALANX_CLI_PUSH_ROLLOUT_H
 
-#include "phalanx/config/push/changes.h"
+#include "phalanx/shared/folder/changes.h"
 #include "phalanx/shared/mirrors/hosts.h"
 
 /* It starts zeroed. The caller closes `all.arena` at the end. */
 struct push_rollout {
-    const struct push_changes *pushed;
+    const struct cli_changes *pushed;
+    const char *command;
+    const struct cli_flags *flags;
     struct cli_caller *caller;
     char scope[KEY_BYTES_MAX + 1]; /* the prefix of the reports that are read */
     struct mirror_hosts all;
@@ -23,7 +25,7 @@ struct push_rollout {
 /* Call it before the push writes, so that a missing permission changes nothing, and so that a host
  * that the push brings down is missed. Both functions explain a failure on stderr. */
 enum cli_exit push_rollout_begin(struct push_rollout *rollout, struct cli_caller *caller,
-                                 const struct push_changes *pushed);
+                                 const struct cli_changes *pushed, const struct cli_flags *flags);
 
 /* Prints each verdict as it arrives. CLI_EXIT_GAVE_UP: no host has failed, but -wait has passed. */
 enum cli_exit push_rollout_wait(struct push_rollout *rollout);

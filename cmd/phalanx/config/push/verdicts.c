@@ -3,8 +3,6 @@
 #include "phalanx/output/output.h"
 #include "phalanx/shared/mirrors/tally.h"
 
-#define STORED_BUT "push: the keys are stored, but"
-
 /* Whether the host reached its verdict before this push. Revisions decide, as clocks may differ. */
 static bool is_stored(const struct push_rollout *r, const struct mirror_host *host) {
     return mirror_state_is_result(host->verdict) &&
@@ -14,24 +12,27 @@ static bool is_stored(const struct push_rollout *r, const struct mirror_host *ho
 /* ---- One host -------------------------------------------------------------------------------- */
 
 /* Advice goes to stderr, because scripts read the verdicts from stdout. */
-static void explain_stored_failure(const struct mirror_host *host) {
+static void explain_stored_failure(const struct push_rollout *r, const struct mirror_host *host) {
     const struct mirror_report *report = &host->report;
     char age[TEXT_DURATION_BYTES];
     bool is_rejection = report->state == MIRROR_REJECTED;
     (void)cli_output_flush(); /* cli_run() reports a failure */
-    (void)fputs("phalanx: push: ", stderr);
+    (void)fprintf(stderr, "phalanx: %s: ", r->command);
     cli_print_escaped(stderr, host->name);
     (void)fprintf(stderr, " reports a stored %s", is_rejection ? "rejection" : "failure");
     (void)fprintf(stderr, " from %s ago", mirror_report_age(report, age));
-    (void)fputs(": the files have not changed, so this push caused no new check\n", stderr);
+    (void)fprintf(stderr, ": the files have not changed, so this %s caused no new check\n",
+                  r->command);
     if (report->rejection_file[0] != '\0') {
-        (void)fputs("phalanx: push: for a new check, change a file, or run on that host: rm",
-                    stderr);
+        (void)fprintf(stderr,
+                      "phalanx: %s: for a new check, change a file, or run on that host: rm",
+                      r->command);
         cli_print_shell_word(stderr, bytes_of_text(report->rejection_file));
         (void)fputc('\n', stderr);
     } else {
-        cli_error("push: the mirror retries by itself; to retry now, change a file, or restart "
-                  "the mirror");
+        cli_error("%s: the mirror retries by itself; to retry now, change a file, or restart "
+                  "the mirror",
+                  r->command);
     }
 }
 
@@ -46,12 +47,12 @@ static void print_json(const struct push_rollout *r, const struct mirror_host *h
 
 void push_print_verdict(const struct push_rollout *r, const struct mirror_host *host) {
     char phrase[MIRROR_PHRASE_BYTES];
-    if (r->pushed->flags->is_json) {
+    if (r->flags->is_json) {
         print_json(r, host);
         return;
     }
     cli_print_escaped(stdout, host->name);
-    if (!bytes_equal(host->prefix, bytes_of_text(r->pushed->folder->prefix))) {
+    if (!bytes_equal(host->prefix, cli_place_path(&r->pushed->target))) {
         printf(" (");
         cli_print_escaped(stdout, host->prefix);
         putchar(')');
@@ -60,20 +61,20 @@ void push_print_verdict(const struct push_rollout *r, const struct mirror_host *
     puts(mirror_report_phrase(&host->report, phrase));
     mirror_report_print_output(&host->report);
     if (host->verdict != MIRROR_LOADED && is_stored(r, host))
-        explain_stored_failure(host);
+        explain_stored_failure(r, host);
 }
 
 /* ---- The summary ----------------------------------------------------------------------------- */
 
 /* A stopped mirror leaves no report, so nothing shows which subfolders a host should mirror. */
 static void warn_of_subfolders(const struct push_rollout *r) {
-    const char *prefix = r->pushed->folder->prefix;
+    const char *prefix = r->pushed->target.path;
     for (size_t i = 0; i < r->all.count; i++) {
         if (r->all.hosts[i]->is_ignored || r->all.hosts[i]->prefix.len <= strlen(prefix))
             continue;
-        cli_error("push: warning: hosts mirror subfolders of %s, and -hosts misses a stopped "
-                  "mirror if its host runs another one; push each mirrored folder by itself",
-                  prefix);
+        cli_error("%s: warning: hosts mirror subfolders of %s, and -hosts misses a stopped "
+                  "mirror if its host runs another one; %s each mirrored folder by itself",
+                  r->command, prefix, r->command);
         return;
     }
 }
@@ -83,27 +84,30 @@ static void print_success(const struct push_rollout *r, size_t host_count) {
     for (size_t i = 0; i < r->all.count; i++)
         has_stored |= is_stored(r, r->all.hosts[i]);
     if (has_stored)
-        cli_error("push: hosts that already had these files ran no new check; `phalanx mirrors` "
-                  "shows the age of their verdicts");
+        cli_error("%s: hosts that already had these files ran no new check; `phalanx mirrors` "
+                  "shows the age of their verdicts",
+                  r->command);
     printf("%zu of %zu hosts loaded the files\n", host_count, host_count);
 }
 
 static void print_hosts_without_verdict(const struct push_rollout *r) {
-    const char *names = r->pushed->flags->host_names;
+    const char *names = r->flags->host_names;
     for (size_t i = 0; i < r->all.count; i++)
         if (r->all.hosts[i]->verdict == MIRROR_PENDING && !r->all.hosts[i]->is_ignored)
             push_print_verdict(r, r->all.hosts[i]);
     for (struct mirror_host host; mirror_next_missing(&r->all, &names, &host);) {
-        host.prefix = bytes_of_text(r->pushed->folder->prefix);
+        host.prefix = bytes_of_text(r->pushed->target.path);
         push_print_verdict(r, &host);
     }
     (void)cli_output_flush(); /* cli_run() reports a failure */
 }
 
 enum cli_exit push_conclude(const struct push_rollout *r) {
-    const struct cli_flags *flags = r->pushed->flags;
+    const struct cli_flags *flags = r->flags;
     const struct mirror_tally tally = mirror_tally(&r->all, flags);
     size_t expected = tally.total + tally.missing;
+    char stored_but[64];
+    (void)snprintf(stored_but, sizeof stored_but, "%s: the keys are stored, but", r->command);
     if (flags->given & CLI_FLAG_BIT(CLI_FLAG_HOSTS))
         warn_of_subfolders(r);
     if (tally.loaded == expected) {
@@ -113,13 +117,13 @@ enum cli_exit push_conclude(const struct push_rollout *r) {
     }
     print_hosts_without_verdict(r);
     if (tally.loaded < tally.total)
-        cli_error(STORED_BUT " %zu of %zu hosts have not loaded the files", expected - tally.loaded,
-                  expected);
+        cli_error("%s %zu of %zu hosts have not loaded the files", stored_but,
+                  expected - tally.loaded, expected);
     if (tally.total == 0 && flags->host_names == NULL)
-        cli_error(STORED_BUT " no host reports for %s; run the mirrors with -report, and check "
-                             "their logs",
-                  r->pushed->folder->prefix);
+        cli_error("%s no host reports for %s; run the mirrors with -report, and check "
+                  "their logs",
+                  stored_but, r->pushed->target.path);
     else if (tally.missing > 0)
-        mirror_explain_missing(&r->all, flags, STORED_BUT, r->pushed->folder->prefix);
+        mirror_explain_missing(&r->all, flags, stored_but, r->pushed->target.path);
     return tally.failed > 0 ? CLI_EXIT_ERROR : CLI_EXIT_GAVE_UP;
 }

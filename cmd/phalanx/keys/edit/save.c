@@ -2,6 +2,7 @@
 
 #include "backup/times.h"
 #include "base/container.h"
+#include "phalanx/shared/folder/commit.h"
 #include "phalanx/shared/past/past.h"
 
 #include <inttypes.h>
@@ -71,19 +72,14 @@ static enum cli_exit explain_conflict(struct cli_save *save, struct cli_caller *
 }
 
 enum cli_exit cli_save(struct cli_save *save, struct cli_caller *caller) {
-    const struct kv_compare unchanged = {.span.key = save->key,
-                                         .target = KV_COMPARE_MOD,
-                                         .number = save->mod_revision};
-    const struct kv_op put = {KV_OP_PUT, .put = {save->key, save->value,
-                                                 .keeps_lease = save->mod_revision != 0}};
-    const struct kv_txn txn = {&unchanged, 1, &put, .success_count = 1};
-    struct kv_response response;
-    enum cli_exit end = cli_caller_etcd(caller, "edit", &(struct kv_request){.operation = KV_TXN},
-                                        &txn, true, &response);
+    const struct cli_write write = {save->key, save->value, save->mod_revision,
+                                    .keeps_lease = save->mod_revision != 0};
+    struct cli_commit commit = {"edit", &write, .count = 1};
+    enum cli_exit end = cli_commit_one(&commit, caller, true);
     if (end != CLI_EXIT_OK)
         return end;
-    if (!response.result.is_success)
+    if (commit.has_conflict)
         return explain_conflict(save, caller);
-    save->revision = response.revision;
+    save->revision = commit.revision;
     return CLI_EXIT_OK;
 }

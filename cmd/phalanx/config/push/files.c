@@ -1,4 +1,4 @@
-#include "phalanx/config/push/folder.h"
+#include "phalanx/config/push/files.h"
 
 #include "base/prefix.h"
 #include "phalanx/output/output.h"
@@ -12,14 +12,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* All files are held in memory. A folder of this size is most likely the wrong one. */
-#define FOLDER_BYTES_MAX (256 * MIB)
-
 /* A few links between folders can multiply their entries without adding a byte. */
 #define LINKED_ENTRIES_MAX 100000
 
+static const char empty_submodule[] =
+    "empty, and may be a git submodule; check it out, or remove it";
+
 struct walk {
-    struct push_folder *folder;
+    const char *path; /* as it was given */
+    struct cli_folder *folder;
     int root;
     char root_path[PATH_MAX]; /* absolute, without links or a final slash */
     size_t linked_count;
@@ -35,34 +36,25 @@ struct entry {
     bool is_linked;             /* a link leads to it, or to one of its parents */
 };
 
-static bool fail(const struct push_folder *folder, const char *name) {
-    cli_error("push: nothing was changed: cannot read %s/%s: %s", folder->path, name,
+static bool fail(const struct walk *walk, const char *name) {
+    cli_error("push: nothing was changed: cannot read %s/%s: %s", walk->path, name,
               strerror(errno));
     return false;
 }
 
-static struct push_file *add_file(struct push_folder *folder, const char *name) {
-    size_t key_size = strlen(folder->prefix) + strlen(name) + 1;
-    char *key = arena_take(&folder->arena, key_size);
-    if (folder->count == folder->capacity)
-        folder->files =
-            arena_grow(&folder->arena, folder->files, sizeof *folder->files, &folder->capacity);
-    CHECK(key != NULL && folder->files != NULL);
-    (void)snprintf(key, key_size, "%s%s", folder->prefix, name);
-    folder->files[folder->count] = (struct push_file){.key = bytes_of_text(key)};
-    return &folder->files[folder->count++];
-}
-
-static bool skip(struct push_folder *folder, const char *name, const char *kind) {
-    cli_error("push: skipped %s/%s: it is %s", folder->path, name, kind);
-    add_file(folder, name)->is_skipped = true;
-    folder->skipped_count++;
+static bool skip(struct walk *walk, const char *name, const char *kind) {
+    cli_error("push: skipped %s/%s: it is %s", walk->path, name, kind);
+    cli_folder_add(walk->folder, bytes_of_text(name))->omission = kind;
     return true;
 }
 
-static bool has_submodules(const struct push_folder *folder) {
+bool push_is_submodule(const struct cli_folder_item *item) {
+    return item->omission == empty_submodule;
+}
+
+static bool has_submodules(const struct walk *walk) {
     char path[PATH_MAX + sizeof "/.gitmodules"];
-    char *end = realpath(folder->path, path) ? strchr(path, '\0') : NULL;
+    char *end = realpath(walk->path, path) ? strchr(path, '\0') : NULL;
     for (; end != NULL; end = memrchr(path, '/', (size_t)(end - path))) {
         memcpy(end, "/.gitmodules", sizeof "/.gitmodules");
         if (access(path, F_OK) == 0)
@@ -71,11 +63,12 @@ static bool has_submodules(const struct push_folder *folder) {
     return false;
 }
 
-static bool read_file(struct push_folder *folder, int fd, const char *name, size_t size) {
+static bool read_file(struct walk *walk, int fd, const char *name, size_t size) {
+    struct cli_folder *folder = walk->folder;
     folder->bytes += size;
-    if (folder->bytes > FOLDER_BYTES_MAX) {
+    if (folder->bytes > CLI_FOLDER_BYTES_MAX) {
         cli_error("push: nothing was changed: with %s, the files in %s exceed the limit of %zu MiB",
-                  name, folder->path, FOLDER_BYTES_MAX / MIB);
+                  name, walk->path, CLI_FOLDER_BYTES_MAX / MIB);
         return false;
     }
     uint8_t *data = arena_take(&folder->arena, size + 1); /* one more shows that it has grown */
@@ -85,12 +78,12 @@ static bool read_file(struct push_folder *folder, int fd, const char *name, size
     while (len <= size && (got = read(fd, data + len, size + 1 - len)) > 0)
         len += (size_t)got;
     if (got < 0)
-        return fail(folder, name);
+        return fail(walk, name);
     if (len != size) {
-        cli_error("push: nothing was changed: %s/%s is being written", folder->path, name);
+        cli_error("push: nothing was changed: %s/%s is being written", walk->path, name);
         return false;
     }
-    add_file(folder, name)->content = bytes_of(data, len);
+    cli_folder_add(folder, bytes_of_text(name))->value = bytes_of(data, len);
     return true;
 }
 
@@ -100,7 +93,7 @@ static void warn_of_mode(struct walk *walk, const struct entry *entry) {
     mode_t mode = entry->info.st_mode;
     bool is_executable = S_ISREG(mode) && (mode & S_IXUSR), is_private = !(mode & S_IROTH);
     if (is_executable || is_private)
-        cli_error("push: warning: %s/%s is %s (mode %03o)", walk->folder->path, entry->name,
+        cli_error("push: warning: %s/%s is %s (mode %03o)", walk->path, entry->name,
                   !is_private     ? "executable"
                   : is_executable ? "private and executable"
                                   : "private",
@@ -138,19 +131,18 @@ static bool is_own_parent(const struct entry *entry) {
 /* The entry's content is that of `leaf` in the directory `parent`. */
 static bool read_content(struct walk *walk, int parent, const char *leaf,
                          const struct entry *entry) {
-    struct push_folder *folder = walk->folder;
     bool is_directory = S_ISDIR(entry->info.st_mode);
     if (!S_ISREG(entry->info.st_mode) && !is_directory)
-        return skip(folder, entry->name, "not a regular file");
+        return skip(walk, entry->name, "not a regular file");
     if (entry->is_linked && is_own_parent(entry))
-        return skip(folder, entry->name, "part of a loop of symbolic links");
+        return skip(walk, entry->name, "part of a loop of symbolic links");
     int fd = openat(parent, leaf, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
-        return fail(folder, entry->name);
+        return fail(walk, entry->name);
     if (!entry->is_linked) /* a link's target gets the warning under its own name */
         warn_of_mode(walk, entry);
     bool is_read = is_directory ? read_directory(walk, fd, entry)
-                                : read_file(folder, fd, entry->name, (size_t)entry->info.st_size);
+                                : read_file(walk, fd, entry->name, (size_t)entry->info.st_size);
     (void)close(fd);
     return is_read;
 }
@@ -176,11 +168,11 @@ static const char *check_target(const struct walk *walk, const char *target) {
 static bool read_target(struct walk *walk, const char *target, struct entry *entry) {
     int parent = mirror_parent_open(walk->root, target + strlen(walk->root_path) + 1);
     if (parent < 0)
-        return fail(walk->folder, entry->name);
+        return fail(walk, entry->name);
     entry->is_linked = true;
     bool is_read = fstatat(parent, basename(target), &entry->info, AT_SYMLINK_NOFOLLOW) == 0
                        ? read_content(walk, parent, basename(target), entry)
-                       : fail(walk->folder, entry->name);
+                       : fail(walk, entry->name);
     (void)close(parent);
     return is_read;
 }
@@ -190,8 +182,7 @@ static bool read_link(struct walk *walk, struct entry *entry) {
     CHECK(asprintf(&path, "%s/%s", walk->root_path, entry->name) > 0);
     char *target = realpath(path, NULL);
     const char *reason = check_target(walk, target);
-    bool is_read =
-        reason ? skip(walk->folder, entry->name, reason) : read_target(walk, target, entry);
+    bool is_read = reason ? skip(walk, entry->name, reason) : read_target(walk, target, entry);
     free(target);
     free(path);
     return is_read;
@@ -202,11 +193,11 @@ static bool read_entry(struct walk *walk, int fd, const struct entry *parent, co
     struct entry entry = {parent, name, .is_linked = parent->is_linked};
     if (entry.is_linked && ++walk->linked_count > LINKED_ENTRIES_MAX) {
         cli_error("push: nothing was changed: the symbolic links in %s lead to more than %d files",
-                  walk->folder->path, LINKED_ENTRIES_MAX);
+                  walk->path, LINKED_ENTRIES_MAX);
         return false;
     }
     if (fstatat(fd, basename(name), &entry.info, AT_SYMLINK_NOFOLLOW) != 0)
-        return fail(walk->folder, name);
+        return fail(walk, name);
     return S_ISLNK(entry.info.st_mode) ? read_link(walk, &entry)
                                        : read_content(walk, fd, basename(name), &entry);
 }
@@ -217,21 +208,18 @@ static int is_wanted(const struct dirent *entry) {
 }
 
 static bool read_directory(struct walk *walk, int fd, const struct entry *directory) {
-    struct push_folder *folder = walk->folder;
     const char *name = directory->name;
     struct dirent **entries = NULL;
     int count = scandirat(fd, ".", &entries, is_wanted, alphasort);
-    bool is_read = count >= 0 || fail(folder, name);
-    if (count == 0 && name[0] != '\0' && has_submodules(folder)) {
-        skip(folder, name, "empty, and may be a git submodule; check it out, or remove it");
-        folder->files[folder->count - 1].is_submodule = true;
-    }
+    bool is_read = count >= 0 || fail(walk, name);
+    if (count == 0 && name[0] != '\0' && has_submodules(walk))
+        skip(walk, name, empty_submodule);
     for (int i = 0; is_read && i < count; i++) {
         char *child = NULL;
         int len = asprintf(&child, "%s%s%s", name, name[0] ? "/" : "", entries[i]->d_name);
         CHECK(len > 0);
         errno = ENAMETOOLONG; /* no mirror could write it */
-        is_read = len < PATH_MAX ? read_entry(walk, fd, directory, child) : fail(folder, child);
+        is_read = len < PATH_MAX ? read_entry(walk, fd, directory, child) : fail(walk, child);
         free(child);
     }
     for (int i = 0; i < count; i++)
@@ -240,47 +228,35 @@ static bool read_directory(struct walk *walk, int fd, const struct entry *direct
     return is_read;
 }
 
-static int key_order(const void *a, const void *b) {
-    return bytes_compare(((const struct push_file *)a)->key, ((const struct push_file *)b)->key);
+static int name_order(const void *first, const void *second) {
+    const struct cli_folder_item *a = first, *b = second;
+    return bytes_compare(a->name, b->name);
 }
 
-bool push_folder_read(struct push_folder *folder) {
-    struct walk walk = {folder, .root = open(folder->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+bool push_files_read(const char *path, struct cli_folder *folder) {
+    struct walk walk = {path, folder, .root = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     if (walk.root < 0)
-        return fail(folder, "");
-    bool is_read = realpath(folder->path, walk.root_path)
+        return fail(&walk, "");
+    bool is_read = realpath(path, walk.root_path)
                        ? read_directory(&walk, walk.root, &(struct entry){.name = ""})
-                       : fail(folder, "");
+                       : fail(&walk, "");
     (void)close(walk.root);
     advise_on_modes(&walk);
     if (folder->count > 0)
-        qsort(folder->files, folder->count, sizeof *folder->files, key_order);
+        qsort(folder->items, folder->count, sizeof *folder->items, name_order);
     return is_read;
-}
-
-const struct push_file *push_folder_find_above(const struct push_folder *folder, struct bytes key) {
-    for (size_t len = 1; folder->count > 0 && len <= key.len; len++) {
-        if (len < key.len && key.data[len] != '/')
-            continue;
-        const struct push_file wanted = {.key = bytes_of(key.data, len)};
-        const struct push_file *file =
-            bsearch(&wanted, folder->files, folder->count, sizeof wanted, key_order);
-        if (file != NULL)
-            return file;
-    }
-    return NULL;
 }
 
 /* For bsearch(): a file matches if it lies below the directory. */
 static int find_below(const void *directory, const void *file) {
     const struct bytes path = *(const struct bytes *)directory;
-    const struct bytes key = ((const struct push_file *)file)->key;
-    if (!has_prefix(key, path))
-        return bytes_compare(path, key);
-    return key.len == path.len ? 1 : '/' - key.data[path.len];
+    const struct bytes name = ((const struct cli_folder_item *)file)->name;
+    if (!has_prefix(name, path))
+        return bytes_compare(path, name);
+    return name.len == path.len ? 1 : '/' - name.data[path.len];
 }
 
-bool push_folder_has_below(const struct push_folder *folder, struct bytes key) {
+bool push_has_files_below(const struct cli_folder *folder, struct bytes name) {
     return folder->count > 0 &&
-           bsearch(&key, folder->files, folder->count, sizeof *folder->files, find_below);
+           bsearch(&name, folder->items, folder->count, sizeof *folder->items, find_below);
 }

@@ -1,0 +1,156 @@
+#include "phalanx/config/push/deliver.h"
+
+#include "phalanx/output/advice.h"
+#include "phalanx/output/output.h"
+#include "phalanx/shared/diff.h"
+
+#include <inttypes.h>
+
+enum cli_exit push_delivery_init(struct push_delivery *d, const char *command,
+                                 const struct cli_flags *flags) {
+    *d = (struct push_delivery){
+        .flags = flags,
+        .waits = flags->given & CLI_FLAG_BIT(CLI_FLAG_WAIT),
+        .source.command = command,
+        .changes = {&d->source, .deletes = flags->deletes, .may_split = flags->may_split,
+                    .is_dry_run = flags->is_dry_run, .wants_old_values = flags->wants_diff},
+    };
+    if ((flags->given & CLI_FLAG_BIT(CLI_FLAG_HOSTS)) && (!d->waits || flags->hosts_min == 0))
+        return CLI_USAGE("%s: -hosts needs -wait, and must be at least 1", command);
+    if (d->waits && flags->is_dry_run)
+        return CLI_USAGE("%s: give either -wait or -dry-run; `phalanx mirrors` lists the hosts",
+                         command);
+    return CLI_EXIT_OK;
+}
+
+void push_delivery_close(struct push_delivery *d) {
+    arena_close(&d->rollout.all.arena);
+    arena_close(&d->changes.arena);
+    arena_close(&d->source.arena);
+}
+
+/* ---- Printing -------------------------------------------------------------------------------- */
+
+static const char *action_of(const struct cli_write *write) {
+    if (write->is_delete)
+        return "delete";
+    return write->mod_revision == 0 ? "create" : "update";
+}
+
+static struct cli_diff_side side_before(const struct cli_write *write) {
+    return (struct cli_diff_side){write->key, write->old_value, .exists = write->mod_revision != 0};
+}
+
+static struct cli_diff_side side_after(const struct cli_write *write) {
+    return (struct cli_diff_side){write->key, write->value, .exists = !write->is_delete};
+}
+
+static bool was_split(const struct cli_changes *c) {
+    return c->first_revision != 0 && c->first_revision != c->revision;
+}
+
+/* A directory is no place in the cluster. */
+static bool has_files(const struct push_delivery *d) {
+    return d->source.revision == 0;
+}
+
+static void print_json(const struct push_delivery *d) {
+    const struct cli_changes *c = &d->changes;
+    struct json json = cli_json_begin();
+    json_open(&json, "changes", '[');
+    for (size_t i = 0; i < c->count; i++) {
+        const struct cli_write *write = &c->writes[i];
+        const struct cli_diff_side before = side_before(write), after = side_after(write);
+        json_open(&json, NULL, '{');
+        json_text(&json, "action", action_of(write));
+        cli_json_bytes(&json, "key", write->key, CLI_RAW);
+        if (d->flags->wants_diff)
+            cli_diff_json(&json, &before, &after);
+        json_close(&json, '}');
+    }
+    json_close(&json, ']');
+    json_u64(&json, "kept_keys", c->kept_count);
+    json_u64(&json, has_files(d) ? "skipped_files" : "skipped_keys", c->skipped_count);
+    json_bool(&json, "dry_run", c->is_dry_run);
+    if (was_split(c))
+        json_i64(&json, "first_revision", c->first_revision);
+    json_i64(&json, "revision", c->revision);
+    cli_json_end(&json);
+}
+
+static bool print_text(const struct push_delivery *d) {
+    const struct cli_changes *c = &d->changes;
+    bool shows_diffs = d->flags->wants_diff;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct cli_write *write = &c->writes[i];
+        const struct cli_diff_side before = side_before(write), after = side_after(write);
+        printf("%s\t", action_of(write));
+        cli_print_escaped(stdout, write->key);
+        putchar('\n');
+        shows_diffs = shows_diffs && cli_diff_print(d->source.command, &before, &after);
+    }
+    if (c->kept_count > 0 && !c->deletes && !c->is_move)
+        printf("%zu keys %s, and stay without -delete\n", c->kept_count,
+               has_files(d) ? "have no file" : "are not in the source");
+    if (was_split(c))
+        printf("split into revisions %" PRId64 "-%" PRId64 "\n", c->first_revision, c->revision);
+    if (c->count == 0)
+        puts("no changes");
+    else if (c->is_dry_run)
+        printf("would change %zu keys\n", c->count);
+    else
+        printf("revision %" PRId64 "\n", c->revision);
+    return shows_diffs == d->flags->wants_diff;
+}
+
+static void print_undo(const struct push_delivery *d, const struct cli_place *place) {
+    const struct cli_changes *c = &d->changes;
+    cli_print_key_command(stderr, "undo", cli_place_path(place));
+    (void)fprintf(stderr, " -all-changes -revisions %" PRId64, c->first_revision);
+    if (was_split(c))
+        (void)fprintf(stderr, "-%" PRId64, c->revision);
+    cli_print_connection_flags(stderr, d->flags);
+}
+
+static void suggest_undo(const struct push_delivery *d) {
+    if (!cli_shows_hints(d->flags) || d->changes.first_revision == 0)
+        return;
+    (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
+    (void)fputs("to undo: ", stderr);
+    print_undo(d, &d->changes.target);
+    (void)fputc('\n', stderr);
+}
+
+/* ---- The steps ------------------------------------------------------------------------------- */
+
+static enum cli_exit tell(const struct push_delivery *d, enum cli_exit end) {
+    if (d->changes.message.text[0] != '\0')
+        cli_error("%s: %s", d->source.command, d->changes.message.text);
+    return end;
+}
+
+enum cli_exit push_compare(struct push_delivery *d, struct cli_caller *caller) {
+    if (d->flags->wants_diff && !d->flags->is_json && !cli_diff_is_available(d->source.command))
+        return CLI_EXIT_ERROR;
+    if (d->waits)
+        cli_caller_set_use(caller, RPC_USE_TRANSFERS);
+    enum cli_exit end =
+        d->waits ? push_rollout_begin(&d->rollout, caller, &d->changes, d->flags) : CLI_EXIT_OK;
+    return end == CLI_EXIT_OK ? tell(d, cli_changes_find(&d->changes, caller, 0)) : end;
+}
+
+enum cli_exit push_commit(struct push_delivery *d, struct cli_caller *caller) {
+    enum cli_exit end = tell(d, cli_changes_commit(&d->changes, caller));
+    if (end != CLI_EXIT_OK)
+        return end;
+    if (d->flags->is_json)
+        print_json(d);
+    else if (!print_text(d))
+        end = CLI_EXIT_ERROR;
+    suggest_undo(d);
+    return end;
+}
+
+enum cli_exit push_wait(struct push_delivery *d) {
+    return d->waits ? push_rollout_wait(&d->rollout) : CLI_EXIT_OK;
+}

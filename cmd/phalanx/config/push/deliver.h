@@ -1,0 +1,26 @@
+/* What `push`, `cp` and `mv` do once they have read their source: compare, commit, print, wait. */
+#ifndef PHALANX_CLI_PUSH_DELIVER_H
+#define PHALANX_CLI_PUSH_DELIVER_H
+
+#include "phalanx/config/push/rollout.h"
+
+/* After push_delivery_init(), the caller reads `source`, and sets `changes.target`. */
+struct push_delivery {
+    const struct cli_flags *flags;
+    bool waits;
+    struct cli_folder source;
+    struct cli_changes changes;
+    struct push_rollout rollout;
+};
+
+/* Takes the flags. CLI_EXIT_USAGE: they contradict each other. */
+enum cli_exit push_delivery_init(struct push_delivery *delivery, const char *command,
+                                 const struct cli_flags *flags);
+void push_delivery_close(struct push_delivery *delivery);
+
+/* Each step explains its failure on stderr. The first one writes nothing. */
+enum cli_exit push_compare(struct push_delivery *delivery, struct cli_caller *caller);
+enum cli_exit push_commit(struct push_delivery *delivery, struct cli_caller *caller);
+enum cli_exit push_wait(struct push_delivery *delivery);
+
+#endif

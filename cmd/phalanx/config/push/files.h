@@ -1,0 +1,18 @@
+/* Reads the files below a directory, as the folder that `phalanx push` writes. */
+#ifndef PHALANX_CLI_PUSH_FILES_H
+#define PHALANX_CLI_PUSH_FILES_H
+
+#include "phalanx/shared/folder/folder.h"
+
+/* Follows symbolic links that stay inside the directory. `.git` and a mirror's own files are
+ * ignored. A special file, an empty submodule or a bad link becomes an item with an omission, and
+ * is named on stderr. False: something is unreadable, and a line on stderr says so. */
+MUST_USE bool push_files_read(const char *path, struct cli_folder *folder);
+
+/* Whether the item was omitted as an empty directory that may be a git submodule. */
+bool push_is_submodule(const struct cli_folder_item *item);
+
+/* Whether this is the name of a directory with files. */
+bool push_has_files_below(const struct cli_folder *folder, struct bytes name);
+
+#endif
