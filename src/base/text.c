@@ -137,7 +137,7 @@ size_t text_utf8_length(struct bytes source) {
 
 bool text_is_utf8(struct bytes source) {
     while (source.len > 0) {
-        size_t length = text_utf8_length(source);
+        size_t length = source.data[0] < 0x80 ? 1 : text_utf8_length(source);
         if (length == 0)
             return false;
         source = bytes_of(source.data + length, source.len - length);
@@ -182,21 +182,35 @@ static size_t escape_one(struct bytes source, char piece[PIECE_BYTES_MAX], size_
     return length == 0 ? 1 : length;
 }
 
+/* How many bytes at the start are ASCII that needs no escape, up to `bytes_max`. */
+static size_t plain_length(struct bytes source, size_t bytes_max) {
+    size_t len = 0;
+    while (len < least(source.len, bytes_max) && source.data[len] >= ' ' &&
+           source.data[len] <= '~' && source.data[len] != '"' && source.data[len] != '\\')
+        len++;
+    return len;
+}
+
 size_t text_put_escaped(struct text_writer *w, struct bytes source, size_t bytes_max) {
     size_t taken = 0;
     size_t written = 0;
     while (taken < source.len && !w->is_cut) {
-        char piece[PIECE_BYTES_MAX];
-        size_t piece_len = 0;
-        size_t step =
-            escape_one(bytes_of(source.data + taken, source.len - taken), piece, &piece_len);
-        if (written + piece_len > bytes_max)
+        const struct bytes rest = bytes_of(source.data + taken, source.len - taken);
+        size_t space = least(bytes_max - written, w->out ? SIZE_MAX : w->capacity - w->len);
+        size_t step = plain_length(rest, space);
+        struct bytes piece = bytes_of(rest.data, step);
+        char escaped[PIECE_BYTES_MAX];
+        if (step == 0) {
+            step = escape_one(rest, escaped, &piece.len);
+            piece.data = (const uint8_t *)escaped;
+        }
+        if (written + piece.len > bytes_max)
             break;
-        text_put_bytes(w, bytes_of(piece, piece_len));
+        text_put_bytes(w, piece);
         if (w->is_cut)
             break;
         taken += step;
-        written += piece_len;
+        written += piece.len;
     }
     return taken;
 }

@@ -70,12 +70,18 @@ void cli_print_bytes(FILE *out, struct bytes bytes, enum cli_encoding encoding) 
     }
 }
 
+/* The caller has locked `out`, or is its only user. */
 static void print_escape(FILE *out, uint8_t c) {
+    static const char digits[] = "0123456789abcdef";
+    putc_unlocked('\\', out);
     switch (c) {
-    case '\n': fputs("\\n", out); return;
-    case '\t': fputs("\\t", out); return;
-    case '\\': fputs("\\\\", out); return;
-    default: fprintf(out, "\\x%02x", c); return;
+    case '\n': putc_unlocked('n', out); return;
+    case '\t': putc_unlocked('t', out); return;
+    case '\\': putc_unlocked('\\', out); return;
+    default:
+        putc_unlocked('x', out);
+        putc_unlocked(digits[c >> 4], out);
+        putc_unlocked(digits[c & 15], out);
     }
 }
 
@@ -98,18 +104,30 @@ bool cli_is_printable(struct bytes bytes) {
     return true;
 }
 
+/* How many bytes at the start need no escape. */
+static size_t plain_length(struct bytes bytes) {
+    size_t at = 0;
+    while (at < bytes.len && bytes.data[at] != '\\') {
+        bool is_ascii = bytes.data[at] >= ' ' && bytes.data[at] <= '~';
+        size_t len = is_ascii ? 1 : cli_printable_length(bytes_of(bytes.data + at, bytes.len - at));
+        if (len == 0)
+            break;
+        at += len;
+    }
+    return at;
+}
+
 void cli_print_escaped(FILE *out, struct bytes bytes) {
+    flockfile(out);
     while (bytes.len > 0) {
-        uint8_t c = bytes.data[0];
-        size_t len = cli_printable_length(bytes);
-        if (len == 0 || c == '\\') {
-            print_escape(out, c);
-            len = 1;
-        } else {
-            fwrite(bytes.data, 1, len, out);
-        }
+        size_t len = plain_length(bytes);
+        if (len > 0)
+            fwrite_unlocked(bytes.data, 1, len, out);
+        else
+            print_escape(out, bytes.data[len++]);
         bytes = bytes_of(bytes.data + len, bytes.len - len);
     }
+    funlockfile(out);
 }
 
 void cli_print_shell_word(FILE *out, struct bytes word) {
