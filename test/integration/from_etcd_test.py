@@ -117,13 +117,15 @@ def goes_on_after_a_restart_of_either_side_and_a_compaction(story):
 def import_across_a_compaction(story, source, target, meanwhile=lambda: None):
     """Returns the import's exit code and messages."""
     fill(Shell(source.address), story, 6000)
+    Shell(source.address).ok("import", stdin=b"".join(b"~large/%d\t%s\n" % (i, b"v" * 100_000) for i in range(30)))
+    reads = source.metric("etcd_mvcc_range_total")
     links = Links()
     story.at_end(links.end)
     port = links.lead_to("target", target.address.rpartition(":")[2], source="import")
     links.drop_large_packets(["import"], ["target"])  # the import waits at its first batch, with pages left to read
     importing = Background(story, f"127.0.0.1:{port}", "import", "-source", source.address, "-timeout", "300s")
-    # fill(), the check of the target and the source's revision take one read each. Then the copy's pages follow.
-    wait_until(lambda: source.metric("etcd_mvcc_range_total") >= 5, 60, "the first pages of the copy")
+    # The check of the target and the source's revision take one read each. Then the copy's pages follow.
+    wait_until(lambda: source.metric("etcd_mvcc_range_total") >= reads + 3, 60, "the first page of the copy")
     Shell(source.address).ok("compact", str(source.put("again", "and again").revision))
     meanwhile()
     links.heal(["import"], ["target"])

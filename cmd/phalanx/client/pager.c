@@ -2,10 +2,11 @@
 
 #include <stdlib.h>
 
-/* About as much is asked for at a time. The servers count keys and not bytes, so that the number of
- * keys follows from the size of those before. */
-#define PAGE_BYTES (1 * MIB)
-#define PAGE_ITEMS_MIN ((int64_t)4)
+/* A page is bounded twice. Phalanx ends it after `page_bytes`. etcd can only count keys, so `limit`
+ * follows from the size of the keys before. Both bounds start low, so the first page never shrinks. */
+#define PAGE_BYTES_MIN (128 * KIB)
+#define PAGE_BYTES_MAX SCAN_BYTES_MAX
+#define PAGE_ITEMS_FIRST ((int64_t)4)
 #define PAGE_ITEMS_MAX ((int64_t)8192)
 
 void cli_pager_init(struct cli_pager *pager, struct cli_caller *caller, const char *command,
@@ -14,7 +15,9 @@ void cli_pager_init(struct cli_pager *pager, struct cli_caller *caller, const ch
         .caller = caller,
         .command = command,
         .request = {.operation = KV_RANGE,
-                    .range = {.span = *span, .revision = revision, .limit = 16}},
+                    .page_bytes = PAGE_BYTES_MIN,
+                    .range = {.span = *span, .revision = revision, .limit = PAGE_ITEMS_FIRST}},
+        .page_bytes_max = PAGE_BYTES_MAX,
     };
 }
 
@@ -33,29 +36,51 @@ static void continue_after(struct cli_pager *pager, struct bytes last) {
     pager->request.range.span.key = bytes_of(start, last.len + 1);
 }
 
-static void fit_limit(struct kv_range *range, const struct kv_result *page) {
-    size_t bytes = 0;
+static void fit_bounds(struct cli_pager *pager, const struct kv_result *page) {
+    struct kv_request *request = &pager->request;
+    size_t bytes = 1;
     for (size_t i = 0; i < page->item_count; i++)
         bytes += page->items[i].key.len + page->items[i].value.len;
-    if (bytes < PAGE_BYTES / 2 && range->limit < PAGE_ITEMS_MAX)
-        range->limit *= 2;
-    else if (bytes > PAGE_BYTES && range->limit > PAGE_ITEMS_MIN)
-        range->limit /= 2;
+    size_t fitting_count = page->item_count * pager->page_bytes_max / bytes;
+    size_t limit = least(fitting_count, least(2 * page->item_count, (size_t)PAGE_ITEMS_MAX));
+    request->range.limit = limit > 0 ? (int64_t)limit : 1;
+    request->page_bytes = pager->page_bytes_max;
+}
+
+static enum cli_exit request_page(struct cli_pager *pager) {
+    return cli_caller_etcd(pager->caller, pager->command, &pager->request, NULL, true,
+                           &pager->page);
+}
+
+/* Large values can follow small ones, and then a page is too large for the server or for the link.
+ * The smallest page follows at once, so that an outage costs only one more timeout. */
+static enum cli_exit request_page_or_less(struct cli_pager *pager) {
+    cli_caller_expect_too_large(pager->caller);
+    cli_caller_expect(pager->caller, RPC_DEADLINE_EXCEEDED);
+    enum cli_exit end = request_page(pager);
+    bool has_timed_out = cli_caller_code(pager->caller) == RPC_DEADLINE_EXCEEDED;
+    if (!has_timed_out && !cli_caller_was_too_large(pager->caller))
+        return end;
+    if (has_timed_out && pager->page_bytes_max > PAGE_BYTES_MIN)
+        pager->page_bytes_max /= 2;
+    pager->request.range.limit = 1;
+    pager->request.page_bytes = PAGE_BYTES_MIN;
+    return request_page(pager);
 }
 
 enum cli_exit cli_pager_read(struct cli_pager *pager) {
     struct kv_range *range = &pager->request.range;
     const struct kv_result *page = &pager->page.result;
     CHECK(!pager->is_at_end);
-    enum cli_exit end =
-        cli_caller_etcd(pager->caller, pager->command, &pager->request, NULL, true, &pager->page);
+    bool is_first = pager->start == NULL;
+    enum cli_exit end = is_first ? request_page(pager) : request_page_or_less(pager);
     if (end != CLI_EXIT_OK)
         return end;
     pager->taken = 0;
     pager->is_at_end = !page->has_more;
     if (range->revision == 0)
         range->revision = pager->page.revision;
-    fit_limit(range, page);
+    fit_bounds(pager, page);
     if (page->item_count > 0)
         continue_after(pager, page->items[page->item_count - 1].key);
     return CLI_EXIT_OK;

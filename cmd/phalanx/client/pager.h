@@ -1,4 +1,4 @@
-/* Reads many keys in order, all as they were at one revision, in pages. */
+/* Reads many keys in order, all as they were at one revision, in pages of about 1 MiB. */
 #ifndef PHALANX_CLI_PAGER_H
 #define PHALANX_CLI_PAGER_H
 
@@ -8,6 +8,7 @@ struct cli_pager {
     struct cli_caller *caller;
     const char *command;
     struct kv_request request; /* for the next page */
+    size_t page_bytes_max;     /* halved by each page that times out */
     uint8_t *start;            /* of the next page, if it is not the first */
     struct kv_response page;   /* the newest */
     size_t taken;              /* items of it that cli_pager_next() has returned */

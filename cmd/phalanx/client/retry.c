@@ -91,9 +91,10 @@ enum cli_exit cli_retry_exit(const struct cli_retry *retry) {
     return retry->is_open ? CLI_EXIT_UNKNOWN : retry->end;
 }
 
-/* These texts are part of etcd's and gRPC's interfaces; the codes have other meanings too. */
+/* These texts are part of the servers' and gRPC's interfaces; the codes have other meanings too. */
 bool cli_retry_is_too_large(const struct rpc_outcome *outcome) {
     return strstr(outcome->detail, "etcdserver: request is too large") != NULL ||
            strstr(outcome->detail, "etcdserver: too many operations") != NULL ||
+           strstr(outcome->detail, "the response needs") != NULL ||
            strstr(outcome->detail, "message larger than max") != NULL;
 }

@@ -93,7 +93,8 @@ void rpc_client_kv(struct rpc_client *client, const struct kv_request *request, 
 
 /* What only etcd's API has, through it: KV_RANGE, KV_TXN, KV_COMPACT, and the operations on leases.
  * `txn` is the transaction of a KV_TXN, instead of its bytes; else NULL. As rpc_client_kv(), but
- * that the servers do not recognise a repeated write. */
+ * that the servers do not recognise a repeated write. If a KV_RANGE has `page_bytes`, Phalanx
+ * applies that in place of the limit. */
 void rpc_client_etcd(struct rpc_client *client, const struct kv_request *request,
                      const struct kv_txn *txn, uint64_t timeout_ms,
                      struct kv_response *ret_response, struct rpc_outcome *ret_outcome);

@@ -4,6 +4,7 @@
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_inspect.h"
+#include "rpc/transport/metadata.h"
 #include "rpc/transport/tls_client.h"
 
 #include <stdio.h>
@@ -137,15 +138,16 @@ void rpc_client_kv(struct rpc_client *client, const struct kv_request *request, 
 }
 
 /* The answer to one call of a method; false: there is none, and the outcome says why. */
-static bool ask(struct rpc_client *client, const char *method, grpc_slice body, uint64_t timeout_ms,
-                struct rpc_outcome *ret_outcome, struct bytes *ret_body) {
+static bool ask_with(struct rpc_client *client, const char *method, grpc_slice body,
+                     const grpc_metadata *extra, uint64_t timeout_ms,
+                     struct rpc_outcome *ret_outcome, struct bytes *ret_body) {
     gpr_timespec deadline = rpc__deadline_after(timeout_ms);
     if (!rpc__client_connect(client, deadline, ret_outcome)) {
         grpc_slice_unref(body);
         return false;
     }
     enum status status =
-        rpc__client_start(client, method, body, left_until(deadline), NULL, 0, client);
+        rpc__client_start(client, method, body, left_until(deadline), extra, extra != NULL, client);
     if (status != STATUS_OK) {
         outcome_unsent(ret_outcome, status);
         return false;
@@ -155,6 +157,11 @@ static bool ask(struct rpc_client *client, const char *method, grpc_slice body, 
     *ret_outcome = completion.outcome;
     *ret_body = completion.body;
     return completion.outcome.code == RPC_OK;
+}
+
+static bool ask(struct rpc_client *client, const char *method, grpc_slice body, uint64_t timeout_ms,
+                struct rpc_outcome *ret_outcome, struct bytes *ret_body) {
+    return ask_with(client, method, body, NULL, timeout_ms, ret_outcome, ret_body);
 }
 
 bool rpc_client_is_serving(struct rpc_client *client, uint64_t timeout_ms) {
@@ -171,10 +178,13 @@ void rpc_client_etcd(struct rpc_client *client, const struct kv_request *request
     const char *method = NULL;
     struct bytes body;
     grpc_slice message = rpc__etcd_client_encode(request, txn, &method);
-    if (ask(client, method, message, timeout_ms, ret_outcome, &body) &&
+    const grpc_metadata page = rpc__page_bytes_metadata(request->page_bytes);
+    if (ask_with(client, method, message, request->page_bytes > 0 ? &page : NULL, timeout_ms,
+                 ret_outcome, &body) &&
         rpc__etcd_client_decode(client->queue->memory, body, request->operation, ret_response) !=
             STATUS_OK)
         outcome_unreadable(ret_outcome);
+    grpc_slice_unref(page.value);
 }
 
 void rpc_client_inspect(struct rpc_client *client, const struct kv_request *request,

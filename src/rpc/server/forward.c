@@ -21,7 +21,7 @@ enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
     uint8_t memory[RPC__SENDER_BYTES_MAX];
     if (call->method->path == NULL)
         return STATUS_INVALID;
-    grpc_metadata marks[4];
+    grpc_metadata marks[RPC__CLIENT_METADATA_MAX];
     size_t count = mark_as_forwarded(ticket, marks);
     if (rpc__caller_sign(call, caller))
         marks[count++] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__CALLER),
@@ -32,6 +32,8 @@ enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
             (grpc_metadata){.key = grpc_slice_from_static_string(RPC__SENDER),
                             .value = grpc_slice_from_copied_buffer((const char *)sender.data,
                                                                    sender.len)};
+    if (call->request.page_bytes > 0 && call->origin == NULL)
+        marks[count++] = rpc__page_bytes_metadata(call->request.page_bytes);
     enum status status = rpc__client_start(client, call->method->path, rpc__call_message_ref(call),
                                            timeout_ms, marks, count, tag);
     for (size_t i = 0; i < count; i++)

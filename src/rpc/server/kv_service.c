@@ -3,6 +3,9 @@
 #include "rpc/server/denial.h"
 #include "rpc/server/response_memory.h"
 #include "rpc/server/send.h"
+#include "rpc/transport/metadata.h"
+
+#include <stdlib.h>
 
 /* How long the first permission checks wait for the node to catch up, or to give up on a leader. */
 #define FIRST_PERMIT_MS 30000
@@ -43,6 +46,17 @@ static bool refuse_if_login_lost(struct rpc_call *call) {
     return true;
 }
 
+static void bound_page_by_bytes(struct rpc_call *call) {
+    struct bytes text = rpc__metadata_find(&call->metadata, RPC__PAGE_BYTES);
+    char digits[16] = "";
+    if (text.len == 0 || !kv_range_is_in_key_order(&call->request.range))
+        return;
+    memcpy(digits, text.data, least(text.len, sizeof digits - 1));
+    call->request.page_bytes = least(strtoul(digits, NULL, 10), SCAN_BYTES_MAX);
+    if (call->request.page_bytes > 0)
+        call->request.range.limit = SCAN_ITEMS_MAX;
+}
+
 void rpc__kv_hand_over(struct rpc_call *call) {
     if (refuse_if_login_lost(call))
         return;
@@ -55,6 +69,8 @@ void rpc__kv_hand_over(struct rpc_call *call) {
     if (call->origin != NULL) {
         call->request.page_bytes = call->origin->page_bytes;
         call->request.skips_count = call->origin->skips_count;
+    } else if (call->request.operation == KV_RANGE) {
+        bound_page_by_bytes(call);
     }
     bool is_first_permit =
         call->request.operation == KV_PERMIT && !rpc__has_auth(call->queue->server);

@@ -5,9 +5,13 @@
 #include "rpc/transport/buffer.h"
 
 #include <grpc/grpc.h>
+#include <stdio.h>
 
 /* Request metadata of a client: the identity of the member that is to respond, in hex. */
 #define RPC__MEMBER "phalanx-member"
+/* Request metadata of a Range in key order: a decimal number of bytes. The response then ends after
+ * about that many instead of at its limit, which only etcd needs. */
+#define RPC__PAGE_BYTES "phalanx-page-bytes"
 /* Request metadata that marks a call as forwarded by another node. */
 #define RPC__FORWARDED "phalanx-forwarded"
 /* On a forwarded call, with authentication enabled: the signed caller (auth_caller_sign). */
@@ -26,6 +30,14 @@ static inline struct bytes rpc__metadata_find(const grpc_metadata_array *metadat
         if (grpc_slice_str_cmp(metadata->metadata[i].key, key) == 0)
             return rpc__slice_bytes(&metadata->metadata[i].value);
     return bytes_of(NULL, 0);
+}
+
+/* The caller releases the value. */
+static inline grpc_metadata rpc__page_bytes_metadata(size_t page_bytes) {
+    char digits[24];
+    (void)snprintf(digits, sizeof digits, "%zu", page_bytes);
+    return (grpc_metadata){.key = grpc_slice_from_static_string(RPC__PAGE_BYTES),
+                           .value = grpc_slice_from_copied_string(digits)};
 }
 
 #endif

@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""Commands that read many keys finish when large values follow small ones."""
+
+from support import expect, main, test
+from support.bulk import MIB
+from support.metered_link import MeteredLink
+from support.relay import Relay
+from support.shell import Shell
+
+
+def mixed_lines(large_count):
+    small = (b"m/a/%04d\t%s\n" % (i, b"s" * 100) for i in range(1100))
+    large = (b"m/b/%04d\t%s\n" % (i, b"L" * 200_000) for i in range(large_count))
+    return b"".join((*small, *large))
+
+
+def link_to(story, address, **speed):
+    link = MeteredLink(address, **speed)
+    story.at_end(link.end)
+    return link
+
+
+@test
+def pages_are_bounded_by_bytes_at_every_member(story):
+    cluster = story.cluster(3).start()
+    lines = mixed_lines(40)
+    Shell(cluster.leader().address).ok("import", stdin=lines)
+    for node in cluster.nodes.values():
+        link = link_to(story, node.address)
+        expect(Shell(link.address).ok("export") == lines)
+        expect(len(lines) // (MIB + 200_000) < link.calls < 12, link.calls, "calls")
+        link.reset()
+        Shell(link.address).ok("export", "-prefix", "m/a/0")
+        expect(link.calls <= 2, link.calls, "calls for 1,000 small keys")
+
+
+@test
+def a_page_that_times_out_shrinks_at_a_server_that_counts_keys(story):
+    """The relay drops metadata, so the server behaves like etcd. The large values take 4 s on this link."""
+    server = story.server().start()
+    lines = mixed_lines(20)
+    Shell(server.address).ok("import", stdin=lines)
+    link = link_to(story, Relay(story, server.address, None).address, mbit=8)
+    expect(Shell(link.address).ok("export", "-timeout", "3s") == lines)
+
+
+@test
+def a_page_that_is_refused_shrinks_at_a_server_that_counts_keys(story):
+    """The relay also refuses responses of over 4 MiB."""
+    server = story.server().start()
+    lines = mixed_lines(40)
+    Shell(server.address).ok("import", stdin=lines)
+    expect(Shell(Relay(story, server.address, None).address)("export") == (0, lines, b""))
+
+
+if __name__ == "__main__":
+    main()
