@@ -3,7 +3,7 @@
 #ifndef PHALANX_CLI_LEASES_H
 #define PHALANX_CLI_LEASES_H
 
-#include "phalanx/migration/lease_calls.h"
+#include "phalanx/client/lease_calls.h"
 
 /*   FOUND -- cli_leases_hold() --> HELD -- a renewal fails --> LOST
  *     ^                                                          |

@@ -1,4 +1,4 @@
-#include "phalanx/migration/lease_calls.h"
+#include "phalanx/client/lease_calls.h"
 
 #include <stdlib.h>
 
