@@ -3,14 +3,17 @@
 
 Every test of the suite fails on a state hash mismatch that it has not planned (support/story.py)."""
 
+import concurrent.futures
 import urllib.error
 import urllib.request
 
 from support import bulk, exits, expect, main, test
 from support.backup import Archive, wait_until_stored
+from support.client import insist
 from support.cluster import STEADY
 from support.divergence import (
     CLUSTER_ALERT,
+    OTHER_WRONG_VALUE,
     VALUE,
     WRONG_VALUE,
     alerts,
@@ -30,11 +33,12 @@ def garble_put(story, cluster, wrong_values):
     story.plans_divergence = True
     for node, value in wrong_values.items():
         cluster.links.garble([cluster.leader().name], [node.name], VALUE, value)
-    cluster.leader().put("config", VALUE)
-    for node, value in wrong_values.items():
-        wait_until(lambda node=node: node.client().get("config", stale=True).found, 60, "the put")
-        expect(node.client().get("config", stale=True).value == value.encode())
-        cluster.links.garble([cluster.leader().name], [node.name], VALUE, VALUE)
+    leader = cluster.leader()
+    leader.put("config", VALUE)
+    revision = leader.client().current_status().revision
+    for node in wrong_values:
+        node.wait_for_status(lambda status: status.revision >= revision, 60, "the put")
+        cluster.links.garble([leader.name], [node.name], VALUE, VALUE)
 
 
 def expect_value(cluster):
@@ -48,6 +52,29 @@ def probe(node, path):
             return response.status
     except urllib.error.HTTPError as error:
         return error.code
+
+
+def expect_harmless_bit_flip(cluster, source, target, call):
+    """`call` makes `source` send VALUE to `target`. The link is repaired once `target` has refused that."""
+    cluster.links.garble([source.name], [target.name], VALUE, "port=5433")
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        result = pool.submit(insist, call)
+        target.wait_for_log("checksum mismatch", 60)
+        cluster.links.garble([source.name], [target.name], VALUE, VALUE)
+        result.result()
+    expect_compared(cluster)
+
+
+@test
+def a_bit_flip_in_an_entry_or_a_forwarded_put_changes_no_data(story):
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.leader()
+    follower = cluster.others(leader)[0]
+    expect_harmless_bit_flip(cluster, leader, follower, lambda: leader.client().put("config", VALUE))
+    expect_value(cluster)
+    expect("checksum mismatch" not in leader.log())
+    expect_harmless_bit_flip(cluster, follower, leader, lambda: follower.client().put("config", VALUE))
+    expect_value(cluster)
 
 
 @test
@@ -147,7 +174,7 @@ def three_different_states_are_repaired_from_a_follower(story):
     cluster = story.cluster(3, **STEADY).start()
     trusted = cluster.leader()
     first, second = cluster.others(trusted)
-    garble_put(story, cluster, {first: WRONG_VALUE, second: "port=5434"})
+    garble_put(story, cluster, {first: WRONG_VALUE, second: OTHER_WRONG_VALUE})
     expect(story.cli("transfer-leader", first.name, "-addr", first.address).status == 0)
     repair_dispute(story, cluster, trusted)
 

@@ -1,4 +1,5 @@
 #include "rpc/peer/link.h"
+#include "rpc/peer/packet_checksum.h"
 #include "rpc/server/send.h"
 
 #include <grpc/support/alloc.h>
@@ -142,6 +143,7 @@ void rpc__link_send_next(struct rpc_link *link) {
     pthread_mutex_unlock(&link->lock);
     if (body == NULL)
         return;
+    rpc__packet_checksum_fill(&body->data.raw.slice_buffer);
     grpc_op op = {.op = GRPC_OP_SEND_MESSAGE, .data.send_message.send_message = body};
     rpc__batch_start(link->grpc, &op, 1, &link->sent);
     grpc_byte_buffer_destroy(body); /* its slices have gone into the call */

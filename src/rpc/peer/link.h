@@ -200,7 +200,8 @@ MUST_USE enum status rpc__link_queue(struct rpc_link *link, grpc_slice slice,
                                      enum rpc__out_kind kind);
 /* With the lock. */
 bool rpc__link_has_frames(struct rpc_link *link);
-/* With the lock: what goes next, as one message; NULL: nothing waits. The caller's. */
+/* With the lock: what goes next, as one message; NULL: nothing waits. The caller owns it, and fills
+ * in its checksum. */
 grpc_byte_buffer *rpc__link_take_frames(struct rpc_link *link);
 /* Send what waits, unless a batch that sends is under way: its end looks for more. Any thread. */
 void rpc__link_send_next(struct rpc_link *link);

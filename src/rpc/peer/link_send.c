@@ -1,6 +1,7 @@
 /* What waits to be sent on a link: encoded when it is queued, and laid end to end when it
  * leaves. */
 #include "rpc/peer/link.h"
+#include "rpc/peer/packet_checksum.h"
 
 #include <stdlib.h>
 
@@ -154,6 +155,7 @@ grpc_byte_buffer *rpc__link_take_frames(struct rpc_link *link) {
         return NULL;
     grpc_byte_buffer *body = grpc_raw_byte_buffer_create(NULL, 0);
     grpc_slice_buffer *slices = &body->data.raw.slice_buffer;
+    rpc__packet_checksum_reserve(slices);
     bool has_long = false;
     do {
         has_long = has_long || queue >= &link->out[RPC__BULK];

@@ -3,6 +3,7 @@
 #include "rpc/peer/link.h"
 
 #include "os/logger.h"
+#include "rpc/peer/packet_checksum.h"
 #include "rpc/transport/buffer.h"
 #include "version.h"
 
@@ -42,7 +43,7 @@ static struct packet *packet_new(struct rpc_link *link, grpc_byte_buffer *buffer
     packet->link = link;
     packet->refs = 1;
     packet->body = whole(buffer);
-    packet->exchange = rpc__exchange_parse(rpc__slice_bytes(&packet->body));
+    packet->exchange = NULL;
     rpc__link_ref(link);
     pthread_mutex_lock(&link->lock);
     link->held_bytes += GRPC_SLICE_LENGTH(packet->body);
@@ -160,6 +161,7 @@ static bool is_closing(struct rpc_link *link) {
 
 static bool take_frames(struct packet *packet) {
     struct rpc__frame frame;
+    packet->exchange = rpc__exchange_parse(rpc__slice_bytes(&packet->body));
     if (packet->exchange == NULL)
         return false;
     for (size_t i = 0; i < packet->exchange->frame_count && !is_closing(packet->link); i++) {
@@ -171,11 +173,23 @@ static bool take_frames(struct packet *packet) {
     return true;
 }
 
+/* The message may hold a part of a response, so it cannot just be dropped. As after any lost link,
+ * the leader sends its entries again, and forwarded requests are retried where that is safe. */
+static void refuse_corrupt(struct rpc_link *link) {
+    log_every(1000, LOG_LEVEL_WARN,
+              "checksum mismatch in a message from a peer, so the connection is renewed: if this "
+              "recurs, check the network path and the memory of both hosts",
+              log_text("remote", link->remote));
+    rpc__link_fail(link, GRPC_STATUS_DATA_LOSS, "checksum mismatch");
+}
+
 void rpc__link_take_message(struct rpc_link *link, grpc_byte_buffer *body) {
     struct packet *packet = packet_new(link, body);
     atomic_fetch_add_explicit(&link->received_bytes, GRPC_SLICE_LENGTH(packet->body),
                               memory_order_relaxed);
-    if (GRPC_SLICE_LENGTH(packet->body) > LARGE_MESSAGE_BYTES_MAX || !take_frames(packet)) {
+    if (rpc__packet_is_corrupt(rpc__slice_bytes(&packet->body))) {
+        refuse_corrupt(link);
+    } else if (GRPC_SLICE_LENGTH(packet->body) > LARGE_MESSAGE_BYTES_MAX || !take_frames(packet)) {
         log_every(1000, LOG_LEVEL_WARN, "a peer sent a malformed message",
                   log_text("remote", link->remote));
         rpc__link_fail(link, GRPC_STATUS_INVALID_ARGUMENT, "malformed frame");

@@ -6,7 +6,8 @@ import time
 
 from support.story import expect, wait_until
 
-VALUE, WRONG_VALUE = "port=5432", "port=5433"
+# All three have the same CRC-32, so the checksum of peer messages misses a change from one to another.
+VALUE, WRONG_VALUE, OTHER_WRONG_VALUE = "port=5432", "pmji=jbcu", "pewv=8tsi"
 MEMBER_ALERT, CLUSTER_ALERT = "PhalanxMemberDiverged", "PhalanxClusterDiverged"
 
 

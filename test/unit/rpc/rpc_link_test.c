@@ -7,9 +7,12 @@
 
 #include <cmocka.h>
 
+#include "base/wire.h"
 #include "phalanx/v1/raft.upb.h"
 #include "rpc/peer/link.h"
 #include "rpc/rpc.h"
+#include "rpc/transport/buffer.h"
+#include "rpc/transport/checksum.h"
 #include "support/peer.h"
 #include "support/raw_call.h"
 
@@ -132,6 +135,37 @@ static void tells_who_speaks_another_version(void **state) {
     raw_client_free(client);
     PEER_WAIT(&b, b.down_count == 1);
     assert_int_equal(peer_link(&b, 0)->hello_count, 0);
+}
+
+/* Returns how b ends a stream whose hello has a checksum with these bits flipped. */
+static grpc_status_code end_after_checksum(uint32_t flipped_bits) {
+    const struct rpc_hello hello = peer_hello(&a);
+    grpc_slice frames = rpc__hello_encode(&hello);
+    uint8_t data[2048];
+    struct wire_writer w = wire_writer_of(data, sizeof data);
+    wire_put_u8(&w, 2 << 3 | 5);
+    wire_put_u32(&w, rpc__checksum(0, rpc__slice_bytes(&frames)) ^ flipped_bits);
+    wire_put(&w, GRPC_SLICE_START_PTR(frames), GRPC_SLICE_LENGTH(frames));
+    grpc_slice_unref(frames);
+    struct raw_client *client = raw_client_new(b.port);
+    struct raw_stream *stream = raw_stream_open(client, RPC__EXCHANGE_PATH);
+    struct raw_outcome outcome;
+    raw_stream_write(stream, bytes_of(data, w.len));
+    raw_stream_close_writes(stream);
+    raw_stream_finish(stream, &outcome);
+    raw_client_free(client);
+    return outcome.code;
+}
+
+static void takes_a_message_only_if_its_checksum_matches(void **state) {
+    (void)state;
+    peer_be_silent(&b);
+    assert_int_equal(rpc__checksum(0, bytes_of_text("123456789")), 0xcbf43926);
+    assert_int_equal(end_after_checksum(1), GRPC_STATUS_DATA_LOSS);
+    assert_int_equal(end_after_checksum(0), GRPC_STATUS_OK);
+    PEER_WAIT(&b, b.down_count == 2);
+    assert_int_equal(peer_link(&b, 0)->hello_count, 0);
+    assert_int_equal(peer_link(&b, 1)->hello_count, 1);
 }
 
 static void hears_a_refusal_before_the_end(void **state) {
@@ -486,6 +520,7 @@ int main(void) {
         TEST(says_hello_both_ways),
         TEST(cuts_off_who_does_not_begin_with_hello),
         TEST(tells_who_speaks_another_version),
+        TEST(takes_a_message_only_if_its_checksum_matches),
         TEST(hears_a_refusal_before_the_end),
         TEST(ends_a_stream_of_nonsense),
         TEST(ignores_frames_of_later_kinds),
