@@ -146,6 +146,12 @@ static grpc_arg pending_calls_arg(const char *key, size_t count_max, size_t memo
     return rpc__integer_arg(key, count > PENDING_CALLS_MIN ? (int)count : PENDING_CALLS_MIN);
 }
 
+/* A call that has ended counts against its connection's stream limit until it is freed, so the core
+ * refuses a part of a burst at that limit. An allowance for such calls raises the peak of an
+ * overloaded node by some 80 MB. A host with 1 GB has that to spare, and reports a little less. */
+#define ENDED_CALLS_MAX 1024
+#define ENDED_CALLS_MEMORY_BYTES_MIN (900 * MIB)
+
 size_t rpc__grpc_server_args(size_t memory_bytes,
                              grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]) {
     /* Filters are costly here. The server accepts no compression, and checks sizes itself. */
@@ -155,7 +161,10 @@ size_t rpc__grpc_server_args(size_t memory_bytes,
     ret_args[2] = pending_calls_arg("grpc.server.max_pending_requests", 16384, memory_bytes);
     ret_args[3] =
         pending_calls_arg("grpc.server.max_pending_requests_hard_limit", 32768, memory_bytes);
-    return RPC__GRPC_SERVER_ARGS_MAX;
+    if (memory_bytes < ENDED_CALLS_MEMORY_BYTES_MIN)
+        return 4;
+    ret_args[4] = rpc__integer_arg("grpc.http2.max_deallocating_streams", ENDED_CALLS_MAX);
+    return 5;
 }
 
 #else

@@ -49,7 +49,7 @@ void rpc__grpc_stop_deadline_timer(grpc_call *call);
 void rpc__grpc_set_connection_window_min(size_t bytes);
 
 /* Server settings that only this release needs. Returns their count. */
-#define RPC__GRPC_SERVER_ARGS_MAX 4
+#define RPC__GRPC_SERVER_ARGS_MAX 5
 size_t rpc__grpc_server_args(size_t memory_bytes,
                              grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]);
 
