@@ -1,6 +1,6 @@
 /* Exchanges state hashes with the other members, and publishes the result of comparing them.
  * No member stops because of that result, so a false alarm cannot cost the quorum. A diverged
- * member only avoids leading, because a leader's data goes into the backup and to other members. */
+ * member only keeps its data to itself: see replica_set_diverged(). */
 #include "server/internal.h"
 
 static struct health_states states_of(const struct server *s, const struct node_report *report) {

@@ -314,6 +314,15 @@ static int fail(struct text_writer *w, int code, const char *text) {
     return code;
 }
 
+static const char *unavailable_text(struct server *s, enum status status) {
+    struct node_status node;
+    server__read_status(s, &node);
+    if (node.comparison.is_diverged)
+        return REPLICA_DIVERGED_TEXT "\n";
+    return status == STATUS_TIMEOUT ? "the scan timed out; use a longer prefix\n"
+                                    : "this node cannot serve reads now; try again\n";
+}
+
 int server__inspect(void *context, const struct debug_client *client,
                     const struct debug_query *query, struct text_writer *w) {
     struct auth_login login;
@@ -335,7 +344,5 @@ int server__inspect(void *context, const struct debug_client *client,
         return fail(w, 403, "permission denied: this user may not read all of these keys\n");
     if (status == STATUS_PRECONDITION)
         return fail(w, 401, "log in as a user who may read these keys\n");
-    return fail(w, 503,
-                status == STATUS_TIMEOUT ? "the scan timed out; use a longer prefix\n"
-                                         : "this node cannot serve reads now; try again\n");
+    return fail(w, 503, unavailable_text(context, status));
 }

@@ -36,7 +36,8 @@ static struct health_pair compare_pair(struct health_pair pair, const struct nod
 static void compare_pairs(struct health_pairs *pairs, const struct health_states *states) {
     const struct health_pairs before = *pairs;
     const struct health_state *members = states->members;
-    *pairs = (struct health_pairs){.count = states->count};
+    *pairs = (struct health_pairs){.count = states->count,
+                                   .own_diverged_index = before.own_diverged_index};
     for (size_t i = 0; i < states->count; i++) {
         pairs->ids[i] = members[i].id;
         for (size_t k = 0; k < i; k++)
@@ -62,8 +63,8 @@ static bool has_majority(const struct health_pairs *pairs, const struct health_s
 }
 
 /* The index at which `member` was found to differ from a majority; 0: it was not. */
-static raft_index diverged_index(const struct health_pairs *pairs,
-                                 const struct health_states *states, size_t member) {
+static raft_index contradicted_index(const struct health_pairs *pairs,
+                                     const struct health_states *states, size_t member) {
     for (size_t i = 0; i < states->count; i++) {
         raft_index index = pairs->of[member][i].differs_from;
         if (index != 0 && has_majority(pairs, states, i, index) &&
@@ -71,6 +72,19 @@ static raft_index diverged_index(const struct health_pairs *pairs,
             return index;
     }
     return 0;
+}
+
+/* Losing contact with the others does not make this node's data right. So its own verdict lasts
+ * until a majority agrees with it. */
+static void judge_self(struct health_pairs *pairs, const struct health_states *states) {
+    raft_index index = contradicted_index(pairs, states, 0);
+    if (index != 0 || has_majority(pairs, states, 0, pairs->own_diverged_index))
+        pairs->own_diverged_index = index;
+}
+
+static raft_index diverged_index(const struct health_pairs *pairs,
+                                 const struct health_states *states, size_t member) {
+    return member == 0 ? pairs->own_diverged_index : contradicted_index(pairs, states, member);
 }
 
 /* Looks for a difference that no diverged member explains. */
@@ -102,6 +116,7 @@ struct node_comparison health_compare(struct health_pairs *pairs,
                                       const struct health_states *states) {
     CHECK(states->count <= HEALTH_STATES_MAX);
     compare_pairs(pairs, states);
+    judge_self(pairs, states);
     struct node_comparison result = {.compared_index = own_compared_index(pairs, states)};
     for (size_t i = 0; i < states->count && result.diverged_count < MEMBERS_MAX; i++) {
         raft_index index = diverged_index(pairs, states, i);

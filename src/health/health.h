@@ -143,6 +143,7 @@ struct health_pairs {
         raft_index agreed_index;   /* the newest at which their hashes were equal; 0: none */
         raft_index differs_from;   /* they have differed since this index; 0: they do not */
     } of[HEALTH_STATES_MAX][HEALTH_STATES_MAX];
+    raft_index own_diverged_index; /* a majority contradicted this node there; 0: none does */
 };
 
 /* Compares the hashes of all members, and updates `pairs`. Only hashes of the same log index are

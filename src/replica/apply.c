@@ -268,6 +268,7 @@ void replica__snapshots_serve(struct replica *r) {
         struct replica_snapshot *next = TAILQ_NEXT(snapshot, link);
         if (snapshot->index <= r->flushed_index || r->is_stopping) {
             TAILQ_REMOVE(&r->snapshots, snapshot, link);
+            snapshot->is_diverged = r->is_diverged;
             r->ports->snapshots.save(r->ports->snapshots.context, snapshot);
         }
         snapshot = next;

@@ -6,7 +6,7 @@
 
 /* Watchers then resume on another node. */
 static bool refuses(const struct replica *r) {
-    return r->is_stopping || r->is_removed || r->gate.has_lagged;
+    return r->is_stopping || r->is_removed || r->gate.has_lagged || r->is_diverged;
 }
 
 static void answer(struct replica *r, struct replica_history *history) {
@@ -18,7 +18,7 @@ static void answer(struct replica *r, struct replica_history *history) {
     history->revision = meta->revision;
     history->compact_revision = meta->compact_revision;
     if (refuses(r))
-        history->status = STATUS_UNAVAILABLE;
+        history->status = r->is_diverged ? STATUS_CORRUPT : STATUS_UNAVAILABLE;
     else if (history->unread.end > 0)
         history->status =
             kv_machine_history_part(r->machine, history->from, &history->unread,

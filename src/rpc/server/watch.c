@@ -148,6 +148,9 @@ void rpc_watch_fail(struct rpc_watch *watch, enum status status) {
         detail = rpc__stream_route(watch->stream)->service->api->stopping;
     else if (status == STATUS_UNAVAILABLE)
         detail = "this member lags behind its cluster or is overloaded: use another member";
+    else if (status == STATUS_CORRUPT)
+        detail = "this member's data is corrupt or differs from that of a majority: use another "
+                 "member, and run `phalanx doctor`";
     rpc__stream_end(watch->stream, GRPC_STATUS_UNAVAILABLE, detail);
 }
 

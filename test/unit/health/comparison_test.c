@@ -158,6 +158,23 @@ static void a_member_stays_named_when_another_one_stops(void **state) {
     expect_diverged(BIT(1));
 }
 
+static void this_node_stays_diverged_until_a_majority_agrees_with_it(void **state) {
+    (void)state;
+    given_voters(3);
+    members[0].error = 1;
+    all_apply_to(11);
+    expect_diverged(BIT(0));
+    const struct health_states connected = states;
+    states.members[1].hashes = states.members[2].hashes = NULL;
+    expect_diverged(BIT(0));
+    states = connected;
+    members[0].error = 0;
+    all_apply_to(12);
+    expect_diverged(0);
+    states.members[1].hashes = states.members[2].hashes = NULL;
+    expect_diverged(0);
+}
+
 static void a_member_that_falls_behind_stays_named(void **state) {
     (void)state;
     given_voters(3);
@@ -218,6 +235,7 @@ int main(void) {
         cmocka_unit_test(learners_are_compared_but_form_no_majority),
         cmocka_unit_test(an_agreement_from_before_the_difference_decides_nothing),
         cmocka_unit_test(a_member_stays_named_when_another_one_stops),
+        cmocka_unit_test(this_node_stays_diverged_until_a_majority_agrees_with_it),
         cmocka_unit_test(a_member_that_falls_behind_stays_named),
         cmocka_unit_test(a_difference_ends_when_the_states_are_equal_again),
         cmocka_unit_test(a_member_without_hashes_is_left_out),
