@@ -41,6 +41,16 @@ static void count_put(struct kv_machine *m, size_t key_bytes, const struct kv_sl
     m->meta.key_value_bytes += value_bytes - live->entry.value_bytes;
 }
 
+static void count_replaced(struct kv_machine *m, int64_t revision, struct bytes key,
+                           const struct kv_slot *slot) {
+    if (slot->is_found && revision > m->uncounted_revision)
+        m->history_bytes += key.len + slot->entry.value_bytes;
+}
+
+uint64_t kv_machine_history_bytes_min(const struct kv_machine *m) {
+    return m->history_bytes;
+}
+
 enum status kv__change_put(struct kv_machine *m, struct kv_changes *changes,
                            const struct kv_put *put) {
     struct kv_slot live, deleted;
@@ -66,6 +76,7 @@ enum status kv__change_put(struct kv_machine *m, struct kv_changes *changes,
     version.key = put->key;
     version.value = value;
     count_put(m, put->key.len, &live, value.len);
+    count_replaced(m, place.revision, put->key, &live);
     status = kv__version_put(m, &version);
     if (status == STATUS_OK)
         status = kv__key_write(m, &live, &entry);
@@ -91,6 +102,7 @@ enum status kv__change_delete(struct kv_machine *m, struct kv_changes *changes, 
     m->meta.key_count--;
     m->meta.key_value_bytes -= key.len + old.value_bytes;
     m->meta.deleted_count++;
+    count_replaced(m, place.revision, key, slot);
     enum status status = kv__version_put(m, &tombstone);
     if (status == STATUS_OK)
         status = kv__key_find_absent(m, KV_TABLE_DELETED, key, &deleted);

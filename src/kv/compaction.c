@@ -116,13 +116,14 @@ static enum status forget_key(struct kv_machine *m, const struct kv_version *tom
 
 static enum status sweep_version(struct kv_machine *m, const struct kv_version *version) {
     enum status status = STATUS_OK;
+    bool is_counted = version->place.revision > m->uncounted_revision;
     if (version->previous.revision > 0)
-        status = kv__version_remove(m, version->previous);
+        status = kv__version_remove(m, version->previous, is_counted);
     bool is_last = version->place.revision == m->meta.compact_revision;
     if (status != STATUS_OK || !version->is_tombstone || (is_last && !PLANTED(sweep_tombstone)))
         return status;
     status = forget_key(m, version);
-    return status == STATUS_OK ? kv__version_remove(m, version->place) : status;
+    return status == STATUS_OK ? kv__version_remove(m, version->place, false) : status;
 }
 
 /* ---- Batches ------------------------------------------------------------------------------- */

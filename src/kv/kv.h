@@ -197,6 +197,10 @@ uint64_t kv_machine_damaged(const struct kv_machine *m); /* damaged records foun
 /* Sessions that were evicted because there were too many. */
 uint64_t kv_machine_sessions_retired(const struct kv_machine *m);
 
+/* The keys and values of the old versions that were replaced or deleted since this machine was
+ * made, and that no compaction has removed yet. */
+uint64_t kv_machine_history_bytes_min(const struct kv_machine *m);
+
 /* Operations that this machine has applied since it was made. */
 struct kv_tally {
     uint64_t puts;

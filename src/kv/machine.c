@@ -35,6 +35,7 @@ enum status kv_machine_new(const struct kv_machine_config *config,
         m->meta.revision = 1; /* of the empty store, as etcd counts */
     if (PLANTED(repeat_revision) && m->meta.revision > 1)
         m->meta.revision--;
+    m->uncounted_revision = m->meta.revision + config->meta.is_partial;
     m->memtable_bytes = config->memtable_bytes;
     m->growth_bytes_max = config->growth_bytes_max;
     m->flush_seed = config->flush_seed;

@@ -33,6 +33,8 @@ struct kv_machine {
     struct arena scratch;                 /* for the command or the read at hand */
     uint64_t sessions_retired;            /* since this machine was made */
     struct kv_tally tally;                /* likewise */
+    int64_t uncounted_revision;           /* the newest that began before this machine was made */
+    uint64_t history_bytes;               /* what later revisions replaced, until it is swept */
     struct kv_counts *counts;             /* NULL until the first is known */
     struct kv_lease_checks *lease_checks; /* likewise */
     struct kv_logins *logins;             /* likewise */

@@ -160,13 +160,23 @@ enum status kv__version_at(struct kv_machine *m, struct kv_place newest, int64_t
     return status;
 }
 
-enum status kv__version_remove(struct kv_machine *m, struct kv_place place) {
+static enum status uncount(struct kv_machine *m, struct bytes key, struct bytes record) {
+    struct kv_version version;
+    enum status status = kv__version_decode(key, record, &version);
+    if (status == STATUS_OK && !version.is_tombstone)
+        m->history_bytes -= least(m->history_bytes, version.key.len + version.value.len);
+    return status;
+}
+
+enum status kv__version_remove(struct kv_machine *m, struct kv_place place, bool is_counted) {
     struct kv_internal_key key;
     kv__version_key(place, &key);
     struct bytes record;
     enum status status = kv__view_get(&m->view, kv__internal_key(&key), &record);
     if (status == STATUS_NOT_FOUND)
         return STATUS_OK;
+    if (status == STATUS_OK && is_counted)
+        status = uncount(m, kv__internal_key(&key), record);
     if (status == STATUS_OK)
         status = kv__machine_remove(m, kv__internal_key(&key), record);
     m->meta.version_count -= status == STATUS_OK;

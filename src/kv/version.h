@@ -59,7 +59,9 @@ MUST_USE enum status kv__version_at(struct kv_machine *m, struct kv_place newest
 MUST_USE enum status kv__version_until(struct kv_machine *m, struct kv_place newest,
                                        int64_t revision, struct kv_version *ret_version);
 
-MUST_USE enum status kv__version_remove(struct kv_machine *m, struct kv_place place);
+/* `is_counted`: the version is a part of `history_bytes`, unless it is a tombstone. */
+MUST_USE enum status kv__version_remove(struct kv_machine *m, struct kv_place place,
+                                        bool is_counted);
 
 /* The first version at or after `place`. STATUS_NOT_FOUND: there is none. */
 MUST_USE enum status kv__version_seek(struct kv_machine *m, struct kv_place place,

@@ -73,6 +73,7 @@ struct node_status {
     uint64_t lease_count;
     uint64_t key_count;
     uint64_t key_value_bytes;
+    uint64_t history_bytes_min; /* keys and values of the versions replaced since the start */
     uint64_t state_hash;
     uint64_t session_count;
     uint64_t sessions_retired_total; /* evicted since the start, because there were too many */

@@ -96,6 +96,7 @@ static uint64_t history_ms(struct replica *r) {
 static void fill_state(struct replica *r, struct node_status *status) {
     replica_fill_progress(r, status);
     status->history_ms = history_ms(r);
+    status->history_bytes_min = kv_machine_history_bytes_min(r->machine);
     status->flushed_index = r->flushed_index;
     status->sessions_retired_total = kv_machine_sessions_retired(r->machine);
     status->damaged_records = kv_machine_damaged(r->machine);

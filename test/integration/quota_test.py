@@ -163,5 +163,18 @@ def a_physical_compaction_has_freed_the_space_of_the_member_that_was_asked(story
         expect(after < before / 2, before, after)
 
 
+@test
+def the_history_of_one_large_key_raises_no_quota_alert(story):
+    """Nearly all versions are live, but most of the bytes are history."""
+    server = story.server(STATE_MAX_MB=32, STATE_FLUSH_MS=50, **SMALL_RESERVES).start()
+    bulk.fill(server.client(), 15000, bytes(VALUE_BYTES))
+    while flushed_status(server).state_used_bytes < 28 * bulk.MIB:
+        server.put("large", bytes(bulk.MIB // 2))
+    server.wait_for_report()
+    expect("PhalanxQuota" not in server.http_now("/debug/status")[1])
+    bulk.fill(server.client(), 27000, bytes(VALUE_BYTES))
+    wait_until(lambda: "PhalanxQuota" in server.http("/debug/status")[1], 60, "the alert for live data")
+
+
 if __name__ == "__main__":
     main()

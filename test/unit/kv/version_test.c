@@ -78,7 +78,7 @@ static void what_was_removed_is_gone_and_may_be_removed_again(void **state) {
     struct kv_version version = {.place = {.revision = 1}, .version = 1};
     assert_int_equal(kv__version_put(r->machine, &version), STATUS_OK);
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(kv__version_remove(r->machine, version.place), STATUS_OK);
+        assert_int_equal(kv__version_remove(r->machine, version.place, false), STATUS_OK);
         assert_int_equal(applier_meta(r)->version_count, 0);
         assert_int_equal(applier_meta(r)->hash, 0);
     }
