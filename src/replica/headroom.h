@@ -37,6 +37,8 @@
 bool replica__quota_is_unknown(const struct replica *r);
 bool replica__is_over_quota(const struct replica *r);
 
+uint64_t replica__soft_limit_bytes(const struct replica *r);
+
 /* The state and its backlog take over three quarters of the soft limit. */
 bool replica__nears_soft_limit(const struct replica *r);
 

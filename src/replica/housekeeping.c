@@ -1,10 +1,15 @@
 /* The ready leader's own commands: it compacts the history that is not to be kept, and goes on with
  * the removal of what was compacted. */
+#include "base/excess.h"
 #include "replica/headroom.h"
 #include "replica/internal.h"
+#include "replica/repair_space.h"
 
 /* The interval between two automatic compactions. */
 #define COMPACT_INTERVAL_MS 10000
+
+/* History is cheap up to this size plus that of the live data: some 200,000 small versions. */
+#define CHEAP_HISTORY_BYTES (64 * MIB)
 
 /* etcd's intervals: by revision, and at most by time, where it otherwise equals the retention. */
 #define ETCD_REVISION_INTERVAL_MS 300000
@@ -68,6 +73,42 @@ static uint64_t compact_look_ms(const struct replica *r) {
     return r->compact_looked_ms + compact_interval_ms(r);
 }
 
+/* Cheap history takes at most half of the space that the live data leaves below the soft limit, so
+ * that it causes no shortage. */
+static uint64_t cheap_bytes_max(const struct replica *r, uint64_t live_bytes) {
+    return least(CHEAP_HISTORY_BYTES + live_bytes,
+                 excess(replica__soft_limit_bytes(r), live_bytes) / 2);
+}
+
+/* The history up to this revision is not cheap; 0: all of it is. If the history is a tenth too
+ * large, that is the oldest tenth of the revisions. Revisions differ in size, so the next flush may
+ * show that more has to go. The size is that of the flushed state, and so is the first revision:
+ * the result does not grow while a compaction is in progress. */
+static int64_t last_costly_revision(const struct replica *r) {
+    uint64_t live_bytes = replica__live_bytes_min(r);
+    uint64_t history_bytes = excess(r->state_room.used_bytes, live_bytes);
+    uint64_t costly_bytes = excess(history_bytes, cheap_bytes_max(r, live_bytes));
+    if (costly_bytes == 0)
+        return 0;
+    int64_t count = kv_machine_meta(r->machine)->revision - r->freed_revision;
+    double share = (double)costly_bytes / (double)history_bytes;
+    return r->freed_revision + 1 + (int64_t)(share * (double)count);
+}
+
+/* The newest revision that the retention by time lets go; 0: none. */
+static enum status last_expired_revision(struct replica *r, int64_t *ret_revision) {
+    int64_t old = 0, expired = 0;
+    if (r->config.cheap_history_ms == 0)
+        return replica__revision_of_age(r, r->config.history_ms, ret_revision);
+    enum status status = replica__revision_of_age(r, r->config.history_ms, &old);
+    if (status == STATUS_OK)
+        status = replica__revision_of_age(r, r->config.cheap_history_ms, &expired);
+    int64_t costly = last_costly_revision(r);
+    int64_t wanted = costly > expired ? costly : expired;
+    *ret_revision = wanted < old ? wanted : old;
+    return status;
+}
+
 static void compact(struct replica *r) {
     const struct kv_meta *meta = kv_machine_meta(r->machine);
     struct kv_request request = replica__own_command(r, KV_COMPACT);
@@ -78,7 +119,7 @@ static void compact(struct replica *r) {
     if (r->config.history_revisions > 0)
         request.revision = meta->revision - (int64_t)least(r->config.history_revisions, INT64_MAX);
     else if (r->config.history_ms > 0)
-        status = replica__revision_of_age(r, r->config.history_ms, &request.revision);
+        status = last_expired_revision(r, &request.revision);
     if (status != STATUS_OK)
         r->ports->fail(r->ports->context, status, meta->applied_index);
     if (request.revision > meta->compact_revision && request.revision > 1)
