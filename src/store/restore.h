@@ -52,8 +52,7 @@ MUST_USE enum status store_restore_new_replacing(struct store_directory *directo
  * A server calls it before it opens the log. */
 MUST_USE enum status store_restore_resume(struct store_directory *directory);
 
-/* A state that is only read and never installed, in an unlinked file in TMPDIR or the system's
- * temporary directories. */
+/* A state that is only read and never installed, in an unlinked file in temporary_directory(). */
 MUST_USE enum status store_restore_new_scratch(struct store_restore **ret_restore);
 
 void store_restore_free(struct store_restore *restore);

@@ -1,5 +1,6 @@
 #include "phalanx/shared/spool.h"
 
+#include "os/temporary_directory.h"
 #include "phalanx/output/output.h"
 
 #include <errno.h>
@@ -21,11 +22,7 @@ static void end_by_signal(int number) {
 }
 
 const char *cli_spool_directory(void) {
-    const char *choices[] = {getenv("TMPDIR"), "/var/tmp", "/tmp"};
-    for (size_t i = 0; i < sizeof choices / sizeof choices[0]; i++)
-        if (choices[i] && access(choices[i], W_OK) == 0)
-            return choices[i];
-    return "/dev/shm";
+    return temporary_directory();
 }
 
 static bool fail(const char *command) {
@@ -36,7 +33,7 @@ static bool fail(const char *command) {
 
 FILE *cli_spool_create(const char *command) {
     const int endings[] = {SIGINT, SIGTERM, SIGHUP};
-    (void)snprintf(path, sizeof path, "%s/phalanx-%s-XXXXXX", cli_spool_directory(), command);
+    (void)snprintf(path, sizeof path, "%s/phalanx-%s-XXXXXX", temporary_directory(), command);
     int fd = mkostemp(path, O_CLOEXEC);
     is_temporary = fd >= 0 || fail(command);
     for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++)
@@ -48,7 +45,7 @@ FILE *cli_spool_create(const char *command) {
 /* Opens only this user's files, so that others who share the directory cannot inject values. */
 FILE *cli_spool_open(const char *name) {
     struct stat info;
-    (void)snprintf(path, sizeof path, "%s/%s", cli_spool_directory(), name);
+    (void)snprintf(path, sizeof path, "%s/%s", temporary_directory(), name);
     bool is_own = lstat(path, &info) == 0 && S_ISREG(info.st_mode) && info.st_uid == geteuid();
     return is_own ? fopen(path, "re") : NULL;
 }
@@ -59,7 +56,7 @@ bool cli_spool_rewind(FILE *spool, const char *command) {
 
 bool cli_spool_keep(FILE *spool, const char *command, const char *name) {
     char kept[PATH_MAX];
-    (void)snprintf(kept, sizeof kept, "%s/%s", cli_spool_directory(),
+    (void)snprintf(kept, sizeof kept, "%s/%s", temporary_directory(),
                    name ? name : strrchr(path, '/') + 1);
     if (fsync(fileno(spool)) != 0 || rename(path, kept) != 0)
         return fail(command);
