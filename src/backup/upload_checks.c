@@ -205,7 +205,8 @@ static enum status check_origin(struct backup_uploader *u, const struct backup_s
         return STATUS_OK;
     if (has_base && state == BACKUP_ORIGIN_COPY)
         return FAILURE(&a->failure, STATUS_PRECONDITION,
-                       "the data directory is a copy, so it uploads nothing: set a new BACKUP_URL, "
+                       "the data directory is a copy: repair any diverged member, or else set a "
+                       "new BACKUP_URL, "
                        "or run `phalanx backup now` if the original is gone");
     if (!has_base && state != BACKUP_ORIGIN_NONE && a->storage->is_directory)
         return FAILURE(&a->failure, STATUS_PRECONDITION,
@@ -232,8 +233,6 @@ static void continue_span(struct backup_uploader *u, const struct backup_shared 
         shared->until_ms = span.until.at_ms;
     }
     shared->from_ms = span.from.at_ms;
-    if (shared->until_ms < span.from.at_ms)
-        shared->until_ms = span.from.at_ms;
     shared->base = *base;
     shared->base.bytes = base_bytes;
     shared->bytes_since_base = bytes_since_base;

@@ -125,7 +125,7 @@ enum status backup__check_rivals(struct backup_uploader *u, const struct backup_
         status = check_history(u, seen);
     if (status == STATUS_PRECONDITION)
         return FAILURE(&a->failure, status,
-                       "the archive has entries that this cluster lacks, so one of the two is a "
-                       "copy or was rolled back: set a new BACKUP_URL here");
+                       "the archive has entries that this cluster lacks, as after a copy or a "
+                       "rollback: repair any diverged member, or else set a new BACKUP_URL here");
     return status;
 }

@@ -200,7 +200,8 @@ void backup_uploader_report(struct backup_uploader *uploader, struct node_report
     bool is_told = leader && !shared->is_leader_barred;
     own->index = shared->shipped_index;
     own->from_ms = shared->from_ms;
-    own->until_ms = shared->until_ms;
+    /* A base is dated by its upload, which can be later than the newest entry. */
+    own->until_ms = shared->until_ms > shared->from_ms ? shared->until_ms : shared->from_ms;
     own->lag_ms = is_told ? leader->digest.archive.lag_ms : backup__lag_ms(uploader);
     own->writer = backup__may_upload(shared) ? shared->writer : 0;
     own->base_id = shared->base_id;

@@ -2,6 +2,7 @@
 #include "phalanx/backup/backup_status.h"
 
 #include "backup/times.h"
+#include "os/clock.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/client/login.h"
 #include "phalanx/commands.h"
@@ -11,7 +12,12 @@
 #include "phalanx/shared/host.h"
 #include "phalanx/shared/past/backup_url.h"
 
+#include <poll.h>
 #include <stdlib.h>
+
+/* The leader reports each second, and a follower repeats that report within another second. */
+#define REPORT_DELAY_MS 4000
+#define POLL_MS 200
 
 struct query {
     const struct cli_invocation *invocation;
@@ -147,10 +153,25 @@ static void print_setup(void) {
          "For a single copy now, run `phalanx snapshot save FILE`.");
 }
 
+static bool lacks_span(const struct cli_backup_state *state) {
+    return state->url[0] != '\0' && state->problem[0] == '\0' && state->from_ms == 0;
+}
+
+/* A first base that has just been uploaded is not in the server's report yet. */
+static enum cli_exit ask_for_span(struct query *query, struct cli_caller *caller) {
+    uint64_t end_at_ms = clock_ms() + least(REPORT_DELAY_MS, query->invocation->flags->timeout_ms);
+    enum cli_exit end = ask(query, caller);
+    while (end == CLI_EXIT_OK && lacks_span(&query->state) && clock_ms() < end_at_ms) {
+        (void)poll(NULL, 0, POLL_MS); /* a shorter wait is fine */
+        end = ask(query, caller);
+    }
+    return end;
+}
+
 static enum cli_exit ask_with_leader(void *context, struct cli_caller *caller) {
     struct query *query = context;
     struct node_status status = {0};
-    enum cli_exit end = ask(query, caller);
+    enum cli_exit end = ask_for_span(query, caller);
     if (end == CLI_EXIT_OK)
         end = cli_caller_status(caller, "backup status", &status);
     query->has_leader = status.leader_name[0] != '\0';
