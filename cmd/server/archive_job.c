@@ -28,11 +28,18 @@ static void log_progress(void *context, uint64_t done_bytes, uint64_t total_byte
               log_u64("total_bytes", total_bytes));
 }
 
+/* A first start creates the directory. With BACKUP_RESTORE=auto nobody may be watching, so a blank
+ * node assumes a missing mount, as it does for a directory in which it has seen a cluster. */
+static bool expects_directory(const struct archive_job *job) {
+    return job->has_seen_clusters || job->server->settings->backup_restore == SETTINGS_RESTORE_AUTO;
+}
+
 static enum status visit(struct archive_job *job) {
     enum status status = backup_visit(job->archive, &job->visit, &job->survey);
     if (status != STATUS_OK)
         return FAILURE(&job->failure, status, "%s", backup_problem(job->archive));
-    if (job->survey.is_missing && job->visit.cluster_id == 0)
+    job->has_seen_clusters |= job->survey.count > 0;
+    if (job->survey.is_missing && job->visit.cluster_id == 0 && expects_directory(job))
         return FAILURE(
             &job->failure, STATUS_NOT_FOUND,
             "the directory in BACKUP_URL does not exist: mount it, or create it if it is "

@@ -24,6 +24,7 @@ struct archive_job {
 
     struct node_visit visit;
     struct backup_survey survey;
+    bool has_seen_clusters; /* in any survey so far */
 
     uint64_t replay_id; /* the cluster whose backup is replayed; 0: the job is a visit */
     raft_index last_index;

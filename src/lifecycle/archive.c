@@ -41,7 +41,7 @@ void lifecycle__visited(struct lifecycle *l, const struct lifecycle_survey *surv
     (void)snprintf(a->problem, sizeof a->problem, "%s", survey->problem ? survey->problem : "");
     l->status.facts.label = survey->label;
     l->status.facts.label_kind = l->config.has_set_label ? NODE_LABEL_SET : NODE_LABEL_DERIVED;
-    l->status.facts.is_silent_when_idle = !l->config.restores_backup;
+    l->status.facts.is_silent_when_idle = !lifecycle__restores_unasked(l);
     l->status.facts.heartbeat_ms = l->config.heartbeat_ms;
     lifecycle__take_restore_survey(l, survey);
     if (l->status.phase != LIFECYCLE_SERVING)

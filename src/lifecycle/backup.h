@@ -122,6 +122,11 @@ static inline uint64_t lifecycle__after_beats(const struct lifecycle *l, uint64_
     return at_ms + beats * l->config.heartbeat_ms;
 }
 
+/* BACKUP_RESTORE=auto. */
+static inline bool lifecycle__restores_unasked(const struct lifecycle *l) {
+    return l->config.restores_backup && !l->config.asks_operator;
+}
+
 /* ---- lineage.c ---- */
 /* The length of a beat when this node waits for `cluster`: the longer of their two settings. */
 uint64_t lifecycle__beat_ms(const struct lifecycle *l, const struct node_archived *cluster);

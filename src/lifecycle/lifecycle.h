@@ -35,9 +35,10 @@
  *  - Converted members of etcd create a cluster only from a log with which etcd could have elected
  *    a leader among them. A member sets aside only entries that it does not know to be committed.
  *  - A backup is restored only if the archive's lineage leaves one candidate, as many nodes are
- *    blank as it had voters, and it stays silent before and after it is sealed. With
- *    BACKUP_RESTORE=auto, an empty cluster needs a survey that found no candidate.
- *  - Blank nodes that have seen that candidate run elsewhere wait for an operator's word.
+ *    blank as it had voters, and it stays silent before and after it is sealed. Without
+ *    BACKUP_RESTORE=off, an empty cluster needs a survey that found no candidate.
+ *  - Blank nodes wait for an operator's word, unless they have BACKUP_RESTORE=auto and have not
+ *    seen that candidate run elsewhere.
  *  - A seal stops only a cluster that did not serve when the seal was written. Such a cluster
  *    accepts no writes and serves no linearizable reads. Only the archive lifts a seal.
  *  - A node leaves its cluster only for a configuration that is at least as new as its own.
@@ -143,7 +144,8 @@ struct lifecycle_config {
     bool is_etcd;               /* the node was started with etcd's flags */
     unsigned flags;             /* the enum node_flag bits of this start */
     bool has_backup;            /* BACKUP_URL */
-    bool restores_backup;       /* BACKUP_URL and BACKUP_RESTORE=auto */
+    bool restores_backup;       /* BACKUP_URL, without BACKUP_RESTORE=off */
+    bool asks_operator;         /* BACKUP_RESTORE=ask: a restore needs an operator's word */
     bool has_set_label;         /* CLUSTER */
     bool is_on_system_disk;     /* the data directory has no volume of its own */
     uint64_t retry_ms;          /* as for bootstrap */

@@ -65,7 +65,7 @@ static void report_replaced(struct lifecycle *l, const struct lifecycle_survey *
         return;
     const struct node_archived *older = same_label;
     bool is_pending = false;
-    if (!older && l->config.restores_backup)
+    if (!older && lifecycle__restores_unasked(l))
         older = find_stopped_foreigner(l, survey, &is_pending);
     l->status.lineage.replaced_id = older ? older->activity.cluster_id : 0;
     l->status.lineage.replaced_revision = older ? older->activity.revision : 0;
@@ -81,7 +81,7 @@ static void report_replaced(struct lifecycle *l, const struct lifecycle_survey *
 static bool is_rival(const struct lifecycle *l, const struct node_archived *cluster) {
     if (cluster->seal != 0 && cluster->has_facts)
         return false;
-    return l->config.restores_backup || cluster->facts.label == l->status.facts.label ||
+    return lifecycle__restores_unasked(l) || cluster->facts.label == l->status.facts.label ||
            cluster->facts.source.cluster_id == l->status.cluster_id ||
            cluster->activity.cluster_id == l->standing.source.cluster_id;
 }
@@ -183,7 +183,7 @@ void lifecycle__observe(struct lifecycle *l, const struct lifecycle_survey *surv
     report_replaced(l, survey, others.first);
     record_predecessor(l, survey, others);
     bool is_hurried = follow_all(l, survey, own);
-    bool is_settled = l->config.restores_backup && own && own->is_complete && !is_hurried;
+    bool is_settled = lifecycle__restores_unasked(l) && own && own->is_complete && !is_hurried;
     lineage->candidate_id = is_settled ? other_candidate(l, survey) : 0;
     uint64_t visits = is_hurried || lineage->is_sealed ? survey->cost / HURRY : survey->cost;
     l->backup->check.survey_at_ms =

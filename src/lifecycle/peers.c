@@ -41,7 +41,7 @@ enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_pee
     return introduce(l, known);
 }
 
-/* Bootstrap waits for an unreachable member until its name returns. With BACKUP_RESTORE=auto the
+/* Bootstrap waits for an unreachable member until its name returns. Without BACKUP_RESTORE=off the
  * archive says whether members may survive, and a new machine may have a new name. */
 static void forget_cluster(struct lifecycle *l, struct lifecycle_known peer) {
     peer.cluster_id = 0;

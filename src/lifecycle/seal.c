@@ -180,7 +180,7 @@ static bool writes_heartbeat(const struct lifecycle *l, bool is_checking) {
         return !l->standing.is_empty && !PLANTED(start_writes_no_heartbeat);
     bool is_due = l->now_ms >= lifecycle__after_beats(l, c->beat_at_ms, RARE_BEATS) &&
                   !PLANTED(idle_cluster_is_silent);
-    return speaks && (l->config.restores_backup || is_due);
+    return speaks && (lifecycle__restores_unasked(l) || is_due);
 }
 
 /* A restore needs a silent source, so only a gap in the heartbeats can hide a seal. A restore that

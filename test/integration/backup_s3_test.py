@@ -63,7 +63,7 @@ class Issuer(http.server.ThreadingHTTPServer):
 
 
 def expect_refresh(story, archive, issuer, token):
-    server = story.server(**archive.settings).start()
+    server = story.server(**archive.settings, BACKUP_RESTORE="off").start()
     wait_for_warning(server, "TOKEN_FILE")
     token.write_text("first+token\n")
     wait_until_archived(server)
@@ -106,7 +106,7 @@ def container_credentials_are_fetched_and_refreshed(story):
 def a_credentials_file_may_come_late(story):
     bucket, path = Bucket(story), story.directory / "credentials"
     archive = Archive(story, **bucket.settings | {"AWS_ACCESS_KEY_ID": "", "AWS_SHARED_CREDENTIALS_FILE": path})
-    server = story.server(**archive.settings).start()
+    server = story.server(**archive.settings, BACKUP_RESTORE="off").start()
     server.put("key", "1")
     wait_for_warning(server, "no S3 credentials")
     path.write_text(f"[default]\naws_access_key_id=late\naws_secret_access_key={SECRET}\n")
@@ -164,7 +164,7 @@ def a_restore_outlasts_slow_listings_and_errors(story):
     bucket = Bucket(story, 1000)
     archive = Archive(story, **bucket.settings)
     bucket.delay_s = lambda request: 8 if "list-type" in request.path else 0
-    put(start(story, archive), "1").kill()
+    put(start(story, archive, BACKUP_RESTORE="off"), "1").kill()
     expect(archive.keys() == {"key": "1"})
     ends_at = time.monotonic() + 5
     bucket.delay_s = lambda _: 0

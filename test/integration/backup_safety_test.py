@@ -171,7 +171,7 @@ def an_unmounted_folder_is_not_replaced(story):
 
 @long_test
 def late_files_do_not_stop_the_database(story):
-    archive = Archive(story, BACKUP_KEY_FILE=story.directory / "key")
+    archive = Archive(story, BACKUP_KEY_FILE=story.directory / "key", BACKUP_RESTORE="off")
     server = story.server(**archive.settings).start()
     server.put("key", "1")
     wait_for_warning(server, "BACKUP_KEY_FILE")

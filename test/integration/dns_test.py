@@ -181,7 +181,8 @@ def a_member_tries_every_address_and_verifies_the_name(story):
 @test
 def the_backup_does_not_remember_a_failed_lookup(story):
     dns, bucket = NameServer(story), Bucket(story, 1000)
-    server = story.server(**bucket.settings | {"AWS_ENDPOINT_URL_S3": f"http://s3.test:{bucket.server_port}"})
+    server = story.server(**bucket.settings | {"AWS_ENDPOINT_URL_S3": f"http://s3.test:{bucket.server_port}"},
+                          BACKUP_RESTORE="off")
     server.start(under=resolving_with(story, dns)).wait_for_log("resolve host")
     dns.names["s3.test"] = LOOPBACK
     began = time.monotonic()

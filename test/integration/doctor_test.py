@@ -92,7 +92,8 @@ def it_notes_settings_that_no_longer_describe_the_voters(story):
 def it_reports_a_failing_backup_and_two_clusters(story):
     bucket = Bucket(story)
     bucket.refusal = lambda _: (403, "AccessDenied")
-    first, second = story.server(**bucket.settings).start(), story.server(NODE_ID="other").start()
+    first = story.server(**bucket.settings, BACKUP_RESTORE="off").start()
+    second = story.server(NODE_ID="other").start()
     found = wait_for_problems(story, f"{first.address},{second.address}",
                               {("PhalanxBackup", "node-1"), ("cluster", "other")})
     expect("AccessDenied" in found["PhalanxBackup", "node-1"]["text"], found)

@@ -31,7 +31,7 @@ def lose_all(cluster):
 
 @test
 def an_empty_cluster_names_the_one_that_it_replaced(story):
-    archive = Archive(story)
+    archive = Archive(story, BACKUP_RESTORE="off")
     cluster = story.cluster(3, **archive.settings)
     old = lose_all(cluster)
     node = cluster.start()["a"]

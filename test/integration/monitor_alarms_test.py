@@ -150,7 +150,8 @@ def a_shutdown_waits_for_no_name_server(story):
     dns, bucket = NameServer(story), Bucket(story)
     dns.outage = Outage.SILENT
     for name, settings in (("monitor.test", {"MONITOR_URL": "http://monitor.test/ping", "MONITOR_INTERVAL_S": 1}),
-                           ("store.test", bucket.settings | {"AWS_ENDPOINT_URL_S3": "http://store.test"})):
+                           ("store.test", bucket.settings | {"AWS_ENDPOINT_URL_S3": "http://store.test",
+                                                             "BACKUP_RESTORE": "off"})):
         node = story.server(**settings).start(under=resolving_with(story, dns, options="timeout:30"))
         wait_until(lambda name=name: any(query.endswith(name) for query in dns.queries), 60, f"the lookup of {name}")
         began = time.monotonic()

@@ -315,7 +315,7 @@ static enum cli_exit unseal(struct job *job) {
 static enum cli_exit allow_failover(struct job *job) {
     if (backup_allow_failover(job->archive, job->flags->cluster_id) != STATUS_OK)
         return fail(job, job->url, backup_problem(job->archive));
-    puts("a standby may now restore this cluster, unless the cluster writes to the backup again");
+    puts("blank nodes may now restore this cluster, unless it writes to the backup again");
     return CLI_EXIT_OK;
 }
 

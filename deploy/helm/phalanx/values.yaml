@@ -63,7 +63,7 @@ backup:
   url: ""  # s3://BUCKET/PREFIX, or file:///PATH on an extra volume; none turns a backup off
   existingSecret: ""  # its entries become variables: BACKUP_KEY, AWS_ACCESS_KEY_ID and so on
   retention: 7d
-  autoRestore: false  # true: members that have all lost their volumes restore the backup
+  autoRestore: false  # true: members that have all lost their volumes restore the backup without asking
 
 monitorUrl:
   # A Secret with the entry MONITOR_URL: the URL of a heartbeat monitor, such as Healthchecks. The

@@ -400,8 +400,20 @@ static void a_member_leaves_for_blank_peers_only_if_empty_and_set_to_restore(voi
     }
 }
 
+static void by_default_a_restore_needs_an_operators_word(void **state) {
+    (void)state;
+    given_lost_cluster();
+    node.config.asks_operator = true;
+    start_all_blank();
+    assert_false(does_within(LIFECYCLE_ACTION_REPLAY_BACKUP, 30));
+    assert_waits_for("phalanx backup failover");
+    lost->may_fail_over = true;
+    assert_true(replays());
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        TEST(by_default_a_restore_needs_an_operators_word),
         TEST(an_automatic_copy_replaces_its_source_unless_that_went_on),
         TEST(of_two_automatic_copies_the_later_one_with_a_base_wins),
         TEST(a_manual_copy_is_a_drill_if_its_source_or_predecessor_lived_on),

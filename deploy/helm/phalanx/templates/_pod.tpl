@@ -169,6 +169,8 @@ PHALANX_ADDR: 127.0.0.1:2379
 {{- with include "phalanx.backupUrl" . }}
 BACKUP_URL: {{ quote . }}
 BACKUP_RETENTION: {{ quote $.Values.backup.retention }}
-BACKUP_RESTORE: {{ $.Values.backup.autoRestore | ternary "auto" "off" | quote }}
+{{- if $.Values.backup.autoRestore }}
+BACKUP_RESTORE: auto
+{{- end }}
 {{- end }}
 {{- end }}
