@@ -146,7 +146,7 @@ def fly(story):
     operator.pause_between_steps()
     operator.run("deploy/fly.sh planet --backup bucket")
     operator.flyctl.before = lambda command: None
-    expect(app.secrets["CLUSTER_KEY"] == operator.key() and app.secrets["BACKUP_RESTORE"] == "auto", list(app.secrets))
+    expect(app.secrets["CLUSTER_KEY"] == operator.key() and "BACKUP_RESTORE" not in app.secrets, list(app.secrets))
     expect(Writer(app).cli("get", "hello").returncode not in (0, 3), "a client without the key was served")
     operator.expect_healthy()
 

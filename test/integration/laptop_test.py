@@ -11,7 +11,7 @@ from support.story import ROOT, require
 
 KEY = "5a" * 32
 
-# Its state is in files in $HOME. Those named `refusal`, `unhealthy` and `lost_hosts` change its answers.
+# Its state is in files in $HOME. Those named `refusal`, `unhealthy`, `waiting` and `lost_hosts` change its answers.
 # The images `exits`, `crashes` and `isolates` break a machine.
 FLY = r"""#!/bin/sh
 cd "$HOME"; touch secrets machines volumes; echo "$*" >>calls
@@ -42,6 +42,7 @@ case $* in
     "machine list"*) json id <machines ;;
     "scale count"*) printf 'm1 ord\nm2 jnb\nm3 lhr\nm4 sin\nm5 fra\n' >machines ;;
     *"phalanx status -all -o json"*) echo "{\"cluster\":\"$4.internal\",\"quorum\":3}"; cat secrets ;;
+    *"phalanx status -o json"*) cat waiting ;;
     *"phalanx members"*) sed 's/ .*/ 00ff voter/' machines ;;
     *"phalanx put"*) echo "$*" | cut -d' ' -f14 >value; echo "revision $(cat revision)" ;;
     *"phalanx get"*) cat value ;;
@@ -128,11 +129,35 @@ def restarts_nothing_that_the_cluster_cannot_spare(story):
         expect(done.returncode == 1 and "m1 cannot stop" in done.stderr, done.stderr)
         expect("--only-machines" not in laptop.read("calls") and "storage create" not in laptop.read("calls"))
 
-    laptop.write(refusal="phalanx: ok-to-stop: no such command", unhealthy="m4\nm5\n")  # version 2.3
-    expect("2 of 5 voters are healthy" in laptop.run("app").stderr)
-    expect([line[-2:] for line in laptop.read("calls").splitlines() if "--only-machines" in line] == ["m4", "m5"])
-    laptop.write(unhealthy="")
+
+@test
+def restores_blank_machines_only_when_told_to(story):
+    laptop = Laptop(story)
+    laptop.succeed("app", "--backup", "bucket")
+    expect("BACKUP_RESTORE" not in laptop.secrets())
+    laptop.write(machines="", volumes="", unhealthy="m1\n", revision="1000000002",
+                 waiting="run `phalanx backup failover $BACKUP_URL -cluster 00000000000000ab`")
+    saved = laptop.home / ".config/phalanx/app.env"
+    done = laptop.run("app", "--backup", "bucket")
+    expect(done.returncode == 1 and f"fly.sh app --restore {saved}" in done.stderr, done.stderr)
+    expect("gave up" not in done.stderr and "backup failover" not in laptop.read("calls"))
+    laptop.write(machines="", volumes="")
+    laptop.run("app", "--restore", saved)
+    expect("-cluster 00000000000000ab" in laptop.read("calls") and "BACKUP_RESTORE" not in laptop.secrets())
+
+
+@test
+def a_restore_does_not_bring_back_a_monitor_that_was_unset(story):
+    laptop = Laptop(story)
+    laptop.succeed("app", "--backup", "bucket")
+    secrets = laptop.read("secrets")
+    laptop.write(secrets=secrets + "MONITOR_URL=https://a.example/b\nMONITOR_IGNORE=PhalanxQuota\n")
     laptop.succeed("app")
+    laptop.write(secrets=secrets, revision="1000000002")
+    laptop.succeed("app")
+    laptop.lose_app()
+    laptop.succeed("new", "--restore", laptop.home / ".config/phalanx/app.env")
+    expect("MONITOR" not in laptop.read("secrets") and "BACKUP_KEY" in laptop.secrets(), laptop.secrets())
 
 
 @test

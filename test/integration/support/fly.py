@@ -15,7 +15,7 @@ sys.path.append(str(ROOT / "test/containers"))
 import flyctl
 import manual
 
-DISK_FULL = "BACKUP_RESTORE=auto cannot use the backup, so no cluster is created: cannot load a base: the disk is full"
+DISK_FULL = "this node cannot use the backup, so no cluster is created: cannot load a base: the disk is full"
 numbers = itertools.count(1000)
 
 # The script calls `fly` hundreds of times. As a shell function, it needs no start of Python for each.
