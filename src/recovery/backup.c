@@ -4,6 +4,7 @@
 #include "store/survivor.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 struct merge {
     struct recovery *recovery;
@@ -14,11 +15,22 @@ struct merge {
     bool is_store_down;
 };
 
-/* Only the backup has the writes that the lost members acknowledged without these sources. */
+static bool is_set_aside(const char *path) {
+    char resolved[PATH_MAX];
+    return realpath(path, resolved) &&
+           strncmp(strrchr(resolved, '/'), "/aside-", strlen("/aside-")) == 0;
+}
+
+/* Only the backup has the writes that the lost members acknowledged without these sources. A member
+ * may have been down since before the first upload, so the host's settings count too. They say
+ * nothing about data that was set aside. */
 static bool needs_backup(const struct recovery *r) {
-    for (size_t i = 0; i < r->sources->count && !r->result.is_complete; i++)
-        if (backup_was_used_by(NULL, r->sources->paths[i], r->result.info.cluster_id))
+    for (size_t i = 0; i < r->sources->count && !r->result.is_complete; i++) {
+        const char *path = r->sources->paths[i];
+        if (backup_was_used_by(NULL, path, r->result.info.cluster_id) ||
+            (r->sources->is_backup_optional && !is_set_aside(path)))
             return true;
+    }
     return false;
 }
 
@@ -58,8 +70,10 @@ static enum status do_without_cluster(struct recovery *r) {
         return go_on(r);
     if (backup_was_used_by(r->sources->backup, r->result.path, cluster_id))
         return recovery__loss(r, STATUS_UNAVAILABLE, false, "Check that it is mounted");
-    if (needs_backup(r))
-        return recovery__loss(r, STATUS_PRECONDITION, false, "Give the URL that the cluster used");
+    if (!r->result.is_complete)
+        return recovery__loss(
+            r, STATUS_PRECONDITION, false,
+            "Give the URL that the cluster used, or -backup none if it had no backup");
     return go_on(r);
 }
 

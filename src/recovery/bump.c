@@ -89,17 +89,27 @@ static int64_t safe_bump(const struct recovery *r, struct reached replaced) {
 }
 
 /* An operator's own bump is never changed, because all members must arrive at the same state. */
-int64_t recovery__choose_bump(const struct recovery *r, const struct recovery_target *target) {
+enum status recovery__choose_bump(struct recovery *r, const struct recovery_target *target) {
     const struct reached replaced = target->is_starting ? (struct reached){0} : read_replaced(r);
     int64_t revision = recovery__meta(r)->revision;
-    if (target->bump == RECOVERY_BUMP_SAFE)
-        return safe_bump(r, replaced);
-    if (target->bump < replaced.revision - revision)
-        recovery__warn(r,
-                       "the revision falls from %" PRId64 " to %" PRId64
-                       ", so watchers will miss changes and fencing tokens will repeat. To avoid "
-                       "that, restore every member with `-replace -bump-revision %" PRId64
-                       " -mark-compacted`",
-                       replaced.revision, revision + target->bump, safe_bump(r, replaced));
-    return target->bump;
+    bool is_undecided = target->bump == RECOVERY_BUMP_IF_INCOMPLETE;
+    if (target->bump == RECOVERY_BUMP_SAFE || (is_undecided && !r->result.is_complete))
+        r->result.bump = safe_bump(r, replaced);
+    else
+        r->result.bump = is_undecided ? 0 : target->bump;
+    if (r->result.bump >= replaced.revision - revision)
+        return STATUS_OK;
+    if (is_undecided)
+        return FAILURE(r->failure, STATUS_PRECONDITION,
+                       "the revision would fall from %" PRId64 " to %" PRId64
+                       ", so watchers would miss changes and fencing tokens would repeat. Use "
+                       "`phalanx recover` on every member, or pass -no-bump",
+                       replaced.revision, revision);
+    recovery__warn(r,
+                   "the revision falls from %" PRId64 " to %" PRId64
+                   ", so watchers will miss changes and fencing tokens will repeat. To avoid "
+                   "that, restore every member with `-replace -bump-revision %" PRId64
+                   " -mark-compacted`",
+                   replaced.revision, revision + target->bump, safe_bump(r, replaced));
+    return STATUS_OK;
 }

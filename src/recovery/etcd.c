@@ -156,6 +156,18 @@ static enum status convert(struct recovery *r, const struct etcd_member *member)
     return status;
 }
 
+/* A conversion in place cannot ask, so its check warns beforehand, and etcd's files stay. */
+static enum status check_v2_keys(struct recovery *r, const struct etcd_member *member) {
+    const char *loss = "keys of etcd's v2 API are not carried over";
+    if (!member->has_v2_keys)
+        return STATUS_OK;
+    if (r->target_path && !r->sources->is_in_place && !r->sources->accepts_loss)
+        return FAILURE(r->failure, STATUS_PRECONDITION,
+                       "%s: %s. Move them to the v3 API, or pass -accept-loss", member->path, loss);
+    recovery__warn(r, "%s: %s", member->path, loss);
+    return STATUS_OK;
+}
+
 static enum status read_newest(struct recovery *r, const struct etcd_member *member) {
     const struct bolt_file *bolt = &member->database.bolt;
     r->result.path = member->path;
@@ -163,9 +175,8 @@ static enum status read_newest(struct recovery *r, const struct etcd_member *mem
     r->result.info.bytes = member->file.bytes.len;
     r->result.written_at_ms = member->written_at_ms;
     r->total_bytes = bolt->page_count * bolt->page_bytes * (member->database.checksum ? 2 : 1);
-    if (member->has_v2_keys)
-        recovery__warn(r, "%s: keys of etcd's v2 API are not carried over", member->path);
-    return recovery__blame(r, member->path, convert(r, member));
+    enum status status = check_v2_keys(r, member);
+    return status == STATUS_OK ? recovery__blame(r, member->path, convert(r, member)) : status;
 }
 
 enum status recovery__etcd_convert(struct recovery *r, const struct etcd_member *member) {

@@ -178,7 +178,8 @@ static enum status check_wal_presence(struct recovery *r, const struct etcd_memb
         "may be missing",
         member->path);
     bool is_bare_file = r->result.kind == RECOVERY_ETCD_SNAPSHOT && !r->sources->wal_dir;
-    return recovery__loss(r, STATUS_PRECONDITION, is_bare_file && r->sources->accepts_minority,
+    bool is_only_read = r->sources->accepts_minority && !r->target_path;
+    return recovery__loss(r, STATUS_PRECONDITION, is_bare_file && is_only_read,
                           "Give the whole data directory or -wal-dir, use `etcdctl snapshot save`");
 }
 

@@ -39,8 +39,9 @@ MUST_USE enum status recovery__apply_with_backup(struct recovery *r,
 /* For sources that come without a backup: fails if theirs may have newer writes. */
 MUST_USE enum status recovery__check_missing_backup(struct recovery *r);
 
-/* The amount to add to the revision of r->restore; 0: none. Warns if the revision would fall. */
-int64_t recovery__choose_bump(const struct recovery *r, const struct recovery_target *target);
+/* Sets result.bump. If the revision would fall, it warns of an operator's choice, or else fails. */
+MUST_USE enum status recovery__choose_bump(struct recovery *r,
+                                           const struct recovery_target *target);
 
 /* ---- Reporting (report.c) ------------------------------------------------------------------ */
 

@@ -132,13 +132,20 @@ static enum status begin(struct recovery *r, const struct recovery_target *targe
 }
 
 static enum status bump(struct recovery *r, const struct recovery_target *target) {
-    r->result.bump = recovery__choose_bump(r, target);
-    if (r->result.bump == 0)
-        return STATUS_OK;
-    enum status status = store_restore_bump(r->restore, r->result.bump);
+    enum status status = recovery__choose_bump(r, target);
+    if (status != STATUS_OK || r->result.bump == 0)
+        return status;
+    status = store_restore_bump(r->restore, r->result.bump);
     if (status == STATUS_INVALID)
         return FAILURE(r->failure, status, "the bumped revision would exceed 2^62");
     return status;
+}
+
+/* A safe bump depends on the time, so the members' states differ, and they have to agree on one. */
+static enum store_restore_role role_of(const struct recovery *r,
+                                       const struct recovery_target *target) {
+    bool is_bumped_by_time = target->bump == RECOVERY_BUMP_IF_INCOMPLETE && r->result.bump > 0;
+    return is_bumped_by_time ? STORE_RESTORE_RELATED : target->role;
 }
 
 enum status recovery_supersede_etcd(struct store_directory *directory, struct failure *failure) {
@@ -166,7 +173,7 @@ enum status recovery_build(const struct recovery_sources *sources,
     if (status == STATUS_OK && !target->is_starting)
         status = recovery_supersede_etcd(target->directory, failure);
     if (status == STATUS_OK)
-        status = store_restore_install(r.restore, target->role);
+        status = store_restore_install(r.restore, role_of(&r, target));
     if (status == STATUS_OK)
         (void)snprintf(r.result.aside, sizeof r.result.aside, "%s", store_restore_aside(r.restore));
     status = finish(&r, status, ret_result);

@@ -26,7 +26,7 @@ struct recovery_sources {
     uint64_t reserve_bytes; /* in place: what the stores preallocate when they open */
     struct backup_archive *backup; /* adds its entries to data directories; NULL: none */
     bool wants_backup; /* without the backup that a minority's cluster had, writes count as lost */
-    bool is_backup_optional; /* if `backup` is unavailable, only such a minority fails */
+    bool is_backup_optional; /* the host names a backup: only a minority fails without it */
     void *context;
     void (*warn)(void *context, const char *text); /* may be NULL */
     void (*progress)(void *context, uint64_t done_bytes,
@@ -68,6 +68,8 @@ MUST_USE enum status recovery_read(const struct recovery_sources *sources,
 
 /* As recovery_target.bump, selects a bump past every revision that a client may have seen. */
 #define RECOVERY_BUMP_SAFE ((int64_t)-1)
+/* The same, with STORE_RESTORE_RELATED, unless the sources hold every acknowledged write. */
+#define RECOVERY_BUMP_IF_INCOMPLETE ((int64_t)-2)
 
 /* The bump that raises `revision` above any that a cluster listed in `archive` can have reached. */
 int64_t recovery_backup_bump(const struct backup_archive *archive, int64_t revision);

@@ -82,7 +82,7 @@ def each_restores_the_snapshot_of_the_other(story):
         fill(server, b"saved")
         snapshot, restored = story.directory / f"{writer}.snap", story.directory / f"on-{reader}"
         run(writer, "snapshot", "save", snapshot, "-addr", server.address, "-timeout", "60s")
-        run(reader, "snapshot", "restore", snapshot, "-data-dir", restored)
+        run(reader, "snapshot", "restore", snapshot, "-data-dir", restored, "-no-bump")
         found = contents(start(story, reader, restored).client())
         expect_equal(found, contents(server.client()), reader)
 

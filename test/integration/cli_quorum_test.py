@@ -77,9 +77,12 @@ def a_survivor_says_what_its_snapshot_lacks(story):
     survivor.launch()
     wait_until(survivor.ask_status, 60, "its start")
     sh, path = Shell(survivor.address), story.directory / "a.snap"
-    sh.fails(UNAVAILABLE, "snapshot", "save", str(path), "-consistency", "linearizable", "-timeout", "1s")
-    expect(not path.exists())
-    sh.fails(OK, "snapshot", "save", str(path), says=["may be stale", "log entries", "phalanx recover"])
+    path.touch()
+    for flags in (), ("-consistency", "linearizable"):
+        sh.fails(UNAVAILABLE, "snapshot", "save", str(path), *flags, "-timeout", "1s")
+        expect(path.read_bytes() == b"")
+    sh.fails(OK, "snapshot", "save", str(path), "-consistency", "stale",
+             says=["may be stale", "log entries", "phalanx recover"])
     saved = sh.json("snapshot", "inspect", str(path))
     expect(not saved["confirmed_current"] and saved["key_count"] + saved["missing_entries"] >= 20, saved)
 

@@ -475,7 +475,7 @@ def takes_a_snapshot_there_and_back(story):
     folder = story.directory / "restored"
     told = sh.ok("snapshot", "restore", str(path), "-data-dir", str(story.directory / "told"))
     expect(b"first node of a new cluster" in told and b"phalanx-server" in told, told)
-    restored = sh.json("snapshot", "restore", str(path), "-data-dir", str(folder), "-node-id", "beta")
+    restored = sh.json("snapshot", "restore", str(path), "-data-dir", str(folder), "-node-id", "beta", "-no-bump")
     expect(restored == saved)
     sh.fails(ERROR, "snapshot", "restore", str(path), "-data-dir", str(folder), says=["holds data"])
     sh.fails(ERROR, "snapshot", "restore", str(path), "-data-dir", str(server.data_dir),
@@ -503,7 +503,7 @@ def snapshots_an_empty_store(story):
     sh = Shell(story.server().start().address)
     path = story.directory / "empty.snap"
     expect(sh.json("snapshot", "save", str(path))["key_count"] == 0)
-    sh.json("snapshot", "restore", str(path), "-data-dir", str(story.directory / "new"))
+    sh.json("snapshot", "restore", str(path), "-data-dir", str(story.directory / "new"), "-no-bump")
     other = story.server(data_dir=story.directory / "new", TICK_MS=20).start()
     expect(other.client().put("k", "v").revision == 2)
 

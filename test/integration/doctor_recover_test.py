@@ -92,7 +92,7 @@ def only_a_minority_fails_without_the_backup_of_the_host(story):
     bucket, archive = Bucket(story), Archive(story)
     bucket.refusal = lambda _: (403, "AccessDenied")
     cluster = story.cluster(3, **STEADY, **archive.settings).start()
-    single = story.server(**archive.settings).start()
+    single = story.server(**archive.settings, BACKUP_RESTORE="off").start()
     snapshot, target = story.directory / "saved.snap", story.directory / "target"
     expect(story.cli("snapshot", "save", snapshot, "-addr", single.address, "-timeout", "60s").status == 0)
     for node in [*cluster, single]:
@@ -100,12 +100,14 @@ def only_a_minority_fails_without_the_backup_of_the_host(story):
     for node in [*cluster, single]:
         node.kill()
     first, second, replaced = (node.data_dir for node in cluster)
+    (second / "backup-origin").unlink()  # as if it had stopped before the first upload
     expect(story.cli("recover", snapshot, "-data-dir", replaced, "-replace").status == 0)
     shutil.rmtree(archive.path)
     archive.path.mkdir()  # as a mount point
     for settings in archive.settings, archive.settings | {"BACKUP_KEY_FILE": story.directory / "gone"}, bucket.settings:
-        done = on_host(story, settings, "recover", first, "-data-dir", first)
-        expect(done.returncode == 1 and "-accept-loss" in done.stderr, done)
+        for minority in first, second:
+            done = on_host(story, settings, "recover", minority, "-data-dir", minority)
+            expect(done.returncode == 1 and "-accept-loss" in done.stderr, done)
         for sources in [first, second], [single.data_dir], [snapshot], [replaced / "aside-1"]:
             expect((done := on_host(story, settings, "recover", *sources, "-data-dir", target)).returncode == 0, done)
             shutil.rmtree(target)

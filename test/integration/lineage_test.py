@@ -66,7 +66,7 @@ def a_rollback_stays_rolled_back(story):
     for _ in range(3):
         write(node, "bad")
     lose(node)
-    expect(story.cli("snapshot", "restore", snapshot, "-data-dir", node.data_dir).status == 0)
+    expect(story.cli("snapshot", "restore", snapshot, "-data-dir", node.data_dir, "-no-bump").status == 0)
     write(node.start(), "repaired")
     lose(node)
     node.launch()

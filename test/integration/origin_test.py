@@ -246,7 +246,7 @@ def origins_survive_a_crash_a_snapshot_and_a_backup(story):
     Shell(server.address).ok("snapshot", "save", snapshot)
     wait_until_archived(server).kill()
     from_snapshot, from_backup = story.directory / "from-snapshot", story.directory / "from-backup"
-    expect(story.cli("snapshot", "restore", snapshot, "-data-dir", from_snapshot, "-node-id", "node-1").status == OK)
+    Shell("").ok("snapshot", "restore", snapshot, "-data-dir", str(from_snapshot), "-node-id", "node-1", "-no-bump")
     archive.json("restore", "-data-dir", from_backup, "-node-id", "node-1", "-no-bump")
     for again in (server, story.server(from_snapshot), story.server(from_backup)):
         sh = Shell(again.start().address)

@@ -58,7 +58,7 @@ def a_snapshot_tells_retries_from_reused_ids(story):
     responses = write_with_ids(server)
     snapshot = story.directory / "backup.snap"
     expect(story.cli("snapshot", "save", snapshot, "-addr", server.address).status == 0)
-    for name, *command in (("bumped", "recover"), ("plain", "snapshot", "restore")):
+    for name, *command in (("bumped", "recover"), ("plain", "snapshot", "restore", "-no-bump")):
         done = story.cli(*command, snapshot, "-data-dir", story.directory / name, "-node-id", "node-1")
         expect(done.status == 0, done)
         expect_one_write_per_id(story.server(data_dir=story.directory / name).start(), *responses)

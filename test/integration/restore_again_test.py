@@ -38,7 +38,7 @@ def the_other_members_restore_a_relative_time_as_printed(story):
     first, *others = cluster = story.cluster(3)
     words = printed(archive.run("restore", *into(first), "-time", "0s ago"), "backup restore")
     write(old, "later")
-    write(story.server(**archive.settings).start(), "of a second cluster")
+    write(story.server(**archive.settings, BACKUP_RESTORE="off").start(), "of a second cluster")
     for node in others:
         succeed(story, *(node.data_dir if word == str(first.data_dir) else word for word in words))
     expect_restored(list(cluster.launch()), "wanted")
@@ -102,7 +102,7 @@ def a_backup_is_restored_past_a_cluster_that_it_does_not_hold(story):
 @test
 def a_recovery_passes_the_revision_of_data_that_was_set_aside(story):
     restored = Restored(story)
-    succeed(story, "snapshot", "restore", restored.snapshot, *into(restored.node))
+    succeed(story, "snapshot", "restore", restored.snapshot, *into(restored.node), "-no-bump")
     succeed(story, "recover", restored.snapshot, *into(restored.node))
     restored.expect_higher_revision(b"saved")
 
@@ -112,7 +112,7 @@ def the_oldest_data_that_was_set_aside_counts_behind_unreadable_data(story):
     restored = Restored(story)
     shutil.rmtree(restored.node.data_dir / "aside-1")
     for _ in range(3):
-        succeed(story, "snapshot", "restore", restored.snapshot, *into(restored.node))
+        succeed(story, "snapshot", "restore", restored.snapshot, *into(restored.node), "-no-bump")
     (restored.node.data_dir / "aside-2/state/data.mdb").write_bytes(b"corrupt")
     succeed(story, "recover", restored.snapshot, *into(restored.node))
     restored.expect_higher_revision(b"saved")

@@ -5,7 +5,7 @@ import json
 import os
 
 from support import expect, main, test
-from support.cluster import TIMINGS
+from support.cluster import TIMINGS, reserve_port
 from support.etcd_member import Member, bootstrap
 from support.membership import admit
 from support.shell import Shell
@@ -70,7 +70,8 @@ def a_majority_starts_and_a_partitioned_member_waits_for_it(story):
 
 @test
 def two_members_that_find_each_other_by_gossip_form_one_cluster(story):
-    nodes = [story.server(NODE_ID=f"n{number}", PEERS="n1,n2,n3", CLUSTER=f"gossip-{os.getpid()}", **TIMINGS)
+    nodes = [story.server(NODE_ID=f"n{number}", PEERS="n1,n2,n3", CLUSTER=f"gossip-{os.getpid()}", **TIMINGS,
+                          GRPC_ADDR=f"127.0.0.1:{reserve_port(story)}")  # a node with another bump restarts
              for number in (1, 2, 3)]
     n1, n2, late = nodes
     restore(*backups(story, "saved"), *nodes)

@@ -38,7 +38,7 @@ def restored(story, path):
     cluster = story.cluster(5, **STEADY)
     first = cluster["a"]
     told = Shell("").json("snapshot", "restore", path, "-data-dir", str(first.data_dir),
-                          "-node-id", first.name)
+                          "-node-id", first.name, "-no-bump")
     cluster.launch()
     first.wait_until_ready()
     for node in cluster.others(first):

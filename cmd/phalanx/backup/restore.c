@@ -78,8 +78,7 @@ static void print_history(const struct recovery_result *result) {
     else
         printf("  warning   if the old cluster went past revision %" PRId64 ", revisions will "
                "repeat and its\n"
-               "            watchers will miss changes: then use -bump-revision 1000000000 "
-               "-mark-compacted\n",
+               "            watchers will miss changes: then restore without -no-bump\n",
                revision);
     if (result->kind == RECOVERY_ETCD_SNAPSHOT || result->kind == RECOVERY_ETCD_DIRECTORY)
         printf("  note      phalanx-server compacts the history after HISTORY_MINUTES\n");
@@ -127,6 +126,8 @@ static enum cli_exit build(const struct cli_invocation *invocation, struct cli_s
     const struct cli_flags *flags = invocation->flags;
     if (flags->data_dir == NULL)
         return usage(invocation, "-data-dir DIR is required: the directory to create");
+    if (flags->has_no_bump && (flags->bump_revision > 0 || flags->marks_compacted))
+        return usage(invocation, "-no-bump excludes -bump-revision and -mark-compacted");
     if (flags->node_id != NULL && strlen(flags->node_id) >= NAME_BYTES_MAX)
         return CLI_USAGE("%s: -node-id: at most %zu bytes", invocation->command->name,
                          NAME_BYTES_MAX - 1);
@@ -156,6 +157,8 @@ enum cli_exit cli_run_snapshot_restore(const struct cli_invocation *invocation) 
     struct cli_sources s;
     if ((flags->bump_revision > 0) != flags->marks_compacted)
         return usage(invocation, "-bump-revision N and -mark-compacted require each other");
+    if (!flags->has_no_bump && target.bump == 0)
+        target.bump = RECOVERY_BUMP_IF_INCOMPLETE;
     cli_sources_init(&s, invocation);
     return build(invocation, &s, &target);
 }
@@ -163,10 +166,11 @@ enum cli_exit cli_run_snapshot_restore(const struct cli_invocation *invocation) 
 /* Empty: no URL is known. "none": the operator wants no backup to be read. */
 static const char *find_backup_url(const struct cli_flags *flags, bool *ret_is_from_host) {
     const char *url = flags->backup_url ? flags->backup_url : getenv("BACKUP_URL");
-    *ret_is_from_host = !url || !*url;
-    if (!*ret_is_from_host)
+    *ret_is_from_host = false;
+    if (url && *url)
         return url;
     url = cli_host_setting("BACKUP_URL");
+    *ret_is_from_host = *url != '\0';
     if (*url)
         cli_error("recover: reading the backup %s of " CLI_HOST_SETTINGS "; -backup none skips it",
                   url);
@@ -177,8 +181,6 @@ enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     struct recovery_target target = {.bump = flags->bump_revision, .role = STORE_RESTORE_RELATED};
     struct cli_sources s;
-    if (flags->has_no_bump && (flags->bump_revision > 0 || flags->marks_compacted))
-        return usage(invocation, "-no-bump excludes -bump-revision and -mark-compacted");
     if (!flags->has_no_bump && target.bump == 0)
         target.bump = RECOVERY_BUMP_SAFE;
     cli_sources_init(&s, invocation);

@@ -77,14 +77,14 @@ enum cli_exit cli_snapshot_choose(const struct cli_flags *flags, const struct cl
         ask_each(&search, caller);
     }
     bool has_responded = search.best.address[0] != '\0';
-    bool is_strict = (flags->given & CLI_FLAG_BIT(CLI_FLAG_CONSISTENCY)) && !flags->is_stale;
-    if (search.best.is_current || (has_responded && !is_strict)) {
+    if (search.best.is_current || (has_responded && flags->is_stale)) {
         *ret_source = search.best;
         return CLI_EXIT_OK;
     }
     cli_error("snapshot save: %s: %s: %s%s%s", search.asked, rpc_code_name(search.outcome.code),
               search.outcome.detail, cli_failure_hint(&search.outcome),
-              has_responded ? "; no server is confirmed current, so nothing was saved: if the "
+              has_responded ? "; no server is confirmed current, so nothing was saved. To save "
+                              "data that may be outdated, add -consistency stale; if the "
                               "majority is lost, use `phalanx recover`"
                             : "");
     return cli_probe_exit(&search.outcome);

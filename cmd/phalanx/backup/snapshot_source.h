@@ -12,9 +12,8 @@ struct cli_snapshot_source {
     uint64_t last_index; /* the end of the longest log among the servers that responded */
 };
 
-/* The first of `caller`'s servers that is confirmed current within the timeout; otherwise the one
- * that has applied the most. -consistency stale asks for no confirmation, and -consistency
- * linearizable insists on it. On failure a line on stderr says why. */
+/* The first of `caller`'s servers that is confirmed current within the timeout. With -consistency
+ * stale, the one that has applied the most. On failure a line on stderr says why. */
 enum cli_exit cli_snapshot_choose(const struct cli_flags *flags, const struct cli_caller *caller,
                                   struct cli_snapshot_source *ret_source);
 

@@ -6,6 +6,7 @@
 #include "node/node_lineage.h"
 #include "node/node_source.h"
 #include "node/restore_settings.h"
+#include "os/temporary_directory.h"
 #include "store/owner.h"
 #include "store/protections.h"
 #include "store/restore/staging.h"
@@ -22,6 +23,7 @@ struct store_restore {
     bool has_entries_1;        /* the base is a directory of version 1.0, and so are the entries */
     uint64_t source_id;        /* the cluster of a survivor; 0: the base is something else */
     uint64_t bumped_family;    /* family_of() just before the revision bump; 0: no bump */
+    uint64_t kept_family;      /* of a restored survivor that no cluster has used; 0: none */
     struct node_source source; /* also set if the base is a stream */
     size_t voter_count;
     struct node_conversion conversion;
@@ -71,18 +73,6 @@ enum status store_restore_new_replacing(struct store_directory *directory, const
     return create_as_owner(directory, name, true, ret_restore);
 }
 
-static bool make_temporary(char ret_path[PATH_MAX]) {
-    const char *parents[] = {getenv("TMPDIR"), "/var/tmp", "/tmp", "/dev/shm"};
-    for (size_t i = 0; i < sizeof parents / sizeof *parents; i++) {
-        if (!parents[i] || !*parents[i])
-            continue;
-        (void)snprintf(ret_path, PATH_MAX, "%s/phalanx-XXXXXX", parents[i]);
-        if (mkdtemp(ret_path))
-            return true;
-    }
-    return false;
-}
-
 enum status store_restore_new_scratch(struct store_restore **ret_restore) {
     char path[PATH_MAX];
     struct store_directory *directory = NULL;
@@ -90,7 +80,8 @@ enum status store_restore_new_scratch(struct store_restore **ret_restore) {
     if (!restore)
         return STATUS_NO_MEMORY;
     enum status status = STATUS_IO;
-    if (make_temporary(path)) {
+    (void)snprintf(path, sizeof path, "%s/phalanx-XXXXXX", temporary_directory());
+    if (mkdtemp(path)) {
         status = store__directory_open_existing(path, true, &directory);
         if (status == STATUS_OK)
             status = store__build_init(&restore->build, directory, ".");
@@ -175,6 +166,7 @@ enum status store_restore_copy(struct store_restore *restore, struct store_survi
     if (status == STATUS_OK)
         status = finish_entry(restore);
     restore->source.cluster_id = restore->source_id = survivor->info.cluster_id;
+    restore->kept_family = survivor->info.cluster_id == 0 ? survivor->family : 0;
     restore->has_entries_1 = survivor->info.is_version_1;
     /* In version 1.0 an empty store has revision 0; conditional writes in its log rely on it. */
     if (status == STATUS_OK && restore->has_entries_1)
@@ -331,6 +323,11 @@ static enum status stage(struct store_restore *restore, enum store_restore_role 
         restore->bumped_family != 0 ? restore->bumped_family : family_of(restore, false);
     uint8_t memory[2][NOTE_BYTES];
     struct store_log_head head;
+    /* A restored node that is forced to start alone stays related to the other restored members. */
+    if (restore->kept_family != 0 && restore->bumped_family == 0) {
+        family = restore->kept_family;
+        role = STORE_RESTORE_RELATED;
+    }
     if (meta->applied_index == 0) /* the configuration needs a log index */
         kv_load_position(machine, 1, 1);
     enum status status = kv_load_configuration(machine, NULL);

@@ -10,6 +10,7 @@ struct store_survivor {
     struct store_survivor_info info;
     struct store_log *log; /* read-only, without an environment */
     bool is_state_ignored;
+    uint64_t family;                  /* from STORE_RELATED_NOTE; 0: none */
     struct store_snapshot_info state; /* version and meta, from the first visited record on */
 };
 

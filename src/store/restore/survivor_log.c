@@ -1,4 +1,7 @@
 /* The log of a survivor. Its meta records are read without LMDB, which would write a lock file. */
+#include "base/sha256.h"
+#include "base/wire.h"
+#include "store/restore.h"
 #include "store/restore/survivor.h"
 
 #include <errno.h>
@@ -9,6 +12,7 @@ struct head_reading {
     struct store_log_head head;
     unsigned found; /* a bit for each enum store_log_meta */
     bool is_version_1;
+    uint64_t family;
 };
 
 static enum status decode_meta(unsigned meta, struct bytes record, struct store_log_head *head) {
@@ -19,6 +23,20 @@ static enum status decode_meta(unsigned meta, struct bytes record, struct store_
     case STORE_LOG_SEGMENTS: return store__log_segments_decode(record, &head->segments);
     default: return STATUS_OK; /* votes and starts mean nothing to a new cluster */
     }
+}
+
+/* 0: the record is not a valid STORE_RELATED_NOTE, or it describes a conversion. */
+static uint64_t family_in(struct bytes key, struct bytes record) {
+    uint8_t memory[STORE_LOG_NOTE_KEY_BYTES_MAX];
+    struct bytes value;
+    if (!bytes_equal(key, store__log_note_key(bytes_of_text(STORE_RELATED_NOTE), memory)) ||
+        store__log_value_decode(key, record, &value) != STATUS_OK)
+        return 0;
+    struct wire_reader r = wire_reader_of(value);
+    (void)wire_get(&r, SHA256_BYTES);
+    uint64_t family = wire_get_u64(&r);
+    (void)wire_get(&r, 2 * sizeof(uint64_t)); /* the term and the index */
+    return node_conversion_get(&r).count == 0 ? family : 0;
 }
 
 static enum status take_meta(void *context, struct bytes key, struct bytes record) {
@@ -32,6 +50,8 @@ static enum status take_meta(void *context, struct bytes key, struct bytes recor
         reading->is_version_1 |= store__log_record_upgrade(key, &record, memory);
         return decode_meta(meta, record, &reading->head);
     }
+    if (reading->family == 0)
+        reading->family = family_in(key, record);
     return STATUS_OK;
 }
 
@@ -92,6 +112,7 @@ static enum status open_log(struct store_survivor *survivor) {
     status = store__directory_join(survivor->directory, "log", log->folder);
     if (status == STATUS_OK)
         status = store__log_segments_open(log, survivor->directory);
+    survivor->family = reading.family;
     survivor->info.is_version_1 = reading.is_version_1;
     survivor->info.is_log_corrupt = status == STATUS_CORRUPT;
     return status == STATUS_OK || status == STATUS_CORRUPT ? describe(log, &survivor->info)

@@ -38,7 +38,7 @@ class Site(Shell):
         self.server.kill()
         self.server = self.story.server(GRPC_ADDR=self.address)
         if snapshot:
-            done = self("snapshot", "restore", str(self.story.directory / snapshot), *flags, "-data-dir",
-                        str(self.server.data_dir))
+            done = self("snapshot", "restore", str(self.story.directory / snapshot), *(flags or ["-no-bump"]),
+                        "-data-dir", str(self.server.data_dir))
             expect(done[0] == OK, done)
         self.server.start()
