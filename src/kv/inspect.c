@@ -195,6 +195,7 @@ static enum status inspect(struct kv_pin *pin, struct kv_inspected **ret_result)
     case KV_INSPECT_LEASES: return inspect_leases(&in);
     case KV_INSPECT_VERSIONS: return inspect_versions(&in);
     case KV_INSPECT_READABLE: return inspect_readable(&in);
+    case KV_INSPECT_CHANGES: return kv__inspect_changes(&in);
     }
     return STATUS_INVALID;
 }

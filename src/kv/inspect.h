@@ -1,4 +1,4 @@
-/* Inspections tell an operator what fills the store, who holds its locks, and what became of a key.
+/* Inspections tell an operator what fills the store, who holds its locks, and what became of keys.
  *
  * An inspection is a KV_INSPECT request. It scans a pin in linear time, and its memory and result
  * are bounded by its limit, however many keys there are. It needs read permission for its span. */
@@ -15,15 +15,27 @@ enum kv_inspection_kind {
     KV_INSPECT_LEASES,   /* all leases: the prefix is empty */
     KV_INSPECT_VERSIONS, /* the versions of one key: the prefix is that key */
     KV_INSPECT_READABLE, /* the keys that the caller may read; a login is enough */
+    /* The changes of the key that the prefix names, and of the keys in that folder. Keys that the
+     * caller may not read are left out. */
+    KV_INSPECT_CHANGES,
+};
+
+/* A change in the history: its revision, and its position among the changes of that revision. */
+struct kv_history_place {
+    int64_t revision;
+    uint32_t position;
 };
 
 struct kv_inspection {
     enum kv_inspection_kind kind;
-    struct bytes prefix;        /* at most KEY_BYTES_MAX bytes */
-    size_t limit;               /* the most rows of each list; 0: the kind's default */
-    int64_t before;             /* versions: only those of earlier revisions; 0: all */
-    bool accepts_partial;       /* usage: at the deadline, return what was counted */
-    uint8_t end[KEY_BYTES_MAX]; /* memory for the request's span */
+    struct bytes prefix;           /* at most KEY_BYTES_MAX bytes */
+    size_t limit;                  /* the most rows of each list; 0: the kind's default */
+    int64_t before;                /* versions: only those of earlier revisions; 0: all */
+    bool accepts_partial;          /* usage: at the deadline, return what was counted */
+    struct kv_history_place start; /* changes: where the page begins; zeros: at the newest */
+    int64_t after_revision;        /* changes: only those of later revisions */
+    bool wants_values;             /* changes: with the old and the new value */
+    uint8_t end[KEY_BYTES_MAX];    /* memory for the request's span */
 };
 
 /* The request borrows the inspection. */
@@ -109,6 +121,21 @@ struct kv_lock {
 /* Whether the key holds a lock or waits for one, under a lease. */
 bool kv_item_is_lock(const struct kv_item *item);
 
+/* ---- Changes --------------------------------------------------------------------------------- */
+
+enum kv_change_kind { KV_CHANGE_UPDATE, KV_CHANGE_CREATE, KV_CHANGE_DELETE };
+/* "update", "create" or "delete". */
+const char *kv_change_kind_text(enum kv_change_kind kind);
+
+struct kv_listed_change {
+    int64_t revision;
+    enum kv_change_kind kind;
+    struct bytes key;
+    struct bytes value; /* both values are empty unless the inspection wants them */
+    struct bytes previous_value;
+    struct kv_origin origin;
+};
+
 /* ---- Running an inspection ------------------------------------------------------------------- */
 
 /* The result. The fields of other kinds are empty. */
@@ -124,6 +151,10 @@ struct kv_inspected {
     size_t version_count;
     const struct kv_span *readable; /* in order; an empty end is the end of all keys */
     size_t readable_count;
+    struct kv_listed_change *changes; /* the newest revision first */
+    size_t change_count;
+    struct kv_history_place next; /* with `has_more`: the start of the next page of changes */
+    int64_t compacted_revision;   /* the changes up to this revision are gone; 0: none is */
 };
 
 struct kv_pin;

@@ -54,5 +54,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     read_responses(body);
     read_inspection(KV_INSPECT_USAGE, body);
     read_inspection(KV_INSPECT_LOCKS, body);
+    read_inspection(KV_INSPECT_CHANGES, body);
     return 0;
 }

@@ -192,8 +192,8 @@ void rpc_client_inspect(struct rpc_client *client, const struct kv_request *requ
                         struct rpc_outcome *ret_outcome) {
     enum kv_inspection_kind kind = request->inspection->kind;
     struct bytes body;
-    if (ask(client, kind == KV_INSPECT_USAGE ? RPC__GET_USAGE : RPC__LIST_LOCKS,
-            rpc__inspection_encode(request), timeout_ms, ret_outcome, &body) &&
+    if (ask(client, rpc__inspection_method(kind), rpc__inspection_encode(request), timeout_ms,
+            ret_outcome, &body) &&
         !rpc__inspected_decode(kind, body, rpc__memory_start(client->queue->memory), ret_inspected))
         outcome_unreadable(ret_outcome);
 }

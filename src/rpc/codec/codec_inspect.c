@@ -1,29 +1,71 @@
 #include "rpc/codec/codec_inspect.h"
 
-#include "rpc/codec/codec_map.h"
+#include "rpc/codec/codec_kv.h"
 
 #include "phalanx/v1/inspect.upb.h"
 #include "phalanx/v1/kv.upb.h"
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
+const char *rpc__inspection_method(enum kv_inspection_kind kind) {
+    if (kind == KV_INSPECT_CHANGES)
+        return RPC__LIST_CHANGES;
+    return kind == KV_INSPECT_USAGE ? RPC__GET_USAGE : RPC__LIST_LOCKS;
+}
+
+static void map_place(struct rpc__map *m, phalanx_v1_HistoryPlace *message,
+                      struct kv_history_place *place) {
+    RPC__MAP(HistoryPlace, revision, place->revision);
+    RPC__MAP(HistoryPlace, position, place->position);
+}
+
+/* A request as it is on the wire. */
+struct query {
+    struct kv_inspection *inspection;
+    uint32_t limit;
+    int32_t consistency;
+};
+
+static void map_prefix_query(struct rpc__map *m, phalanx_v1_InspectRequest *message,
+                             struct query *query) {
+    RPC__MAP_BYTES(InspectRequest, prefix, query->inspection->prefix);
+    RPC__MAP(InspectRequest, limit, query->limit);
+    RPC__MAP(InspectRequest, consistency, query->consistency);
+}
+
+static void map_changes_query(struct rpc__map *m, phalanx_v1_ListChangesRequest *message,
+                              struct query *query) {
+    RPC__MAP_BYTES(ListChangesRequest, path, query->inspection->prefix);
+    RPC__MAP(ListChangesRequest, limit, query->limit);
+    RPC__MAP(ListChangesRequest, consistency, query->consistency);
+    RPC__MAP_CHILD(ListChangesRequest, start, map_place, &query->inspection->start);
+    RPC__MAP(ListChangesRequest, after_revision, query->inspection->after_revision);
+    RPC__MAP(ListChangesRequest, with_values, query->inspection->wants_values);
+}
+
 grpc_slice rpc__inspection_encode(const struct kv_request *request) {
     struct rpc__map m;
-    phalanx_v1_InspectRequest *message = RPC__MAP_NEW(&m, InspectRequest);
-    RPC__SET(InspectRequest, prefix, rpc__view_of(request->inspection->prefix));
-    RPC__SET(InspectRequest, limit, (uint32_t)request->inspection->limit);
-    if (request->is_stale)
-        RPC__SET(InspectRequest, consistency, phalanx_v1_CONSISTENCY_STALE);
+    struct query query = {(struct kv_inspection *)request->inspection,
+                          (uint32_t)request->inspection->limit,
+                          request->is_stale ? phalanx_v1_CONSISTENCY_STALE : 0};
+    if (request->inspection->kind == KV_INSPECT_CHANGES)
+        map_changes_query(&m, RPC__MAP_NEW(&m, ListChangesRequest), &query);
+    else
+        map_prefix_query(&m, RPC__MAP_NEW(&m, InspectRequest), &query);
     return rpc__map_encode(&m);
 }
 
 const char *rpc__inspection_decode(struct bytes body, struct kv_inspection *inspection,
                                    struct kv_request *ret_request) {
     struct rpc__map m;
-    const phalanx_v1_InspectRequest *message = RPC__MAP_PARSE(&m, InspectRequest, body);
-    inspection->prefix = rpc__view_in_body(body, RPC__GET(InspectRequest, prefix));
-    inspection->limit = RPC__GET(InspectRequest, limit);
-    bool is_stale = RPC__GET(InspectRequest, consistency) == phalanx_v1_CONSISTENCY_STALE;
+    struct query query = {.inspection = inspection};
+    if (inspection->kind == KV_INSPECT_CHANGES)
+        map_changes_query(&m, RPC__MAP_PARSE(&m, ListChangesRequest, body), &query);
+    else
+        map_prefix_query(&m, RPC__MAP_PARSE(&m, InspectRequest, body), &query);
+    inspection->prefix = rpc__view_in_body(body, rpc__view_of(inspection->prefix));
+    inspection->limit = query.limit;
+    bool is_stale = query.consistency == phalanx_v1_CONSISTENCY_STALE;
     rpc__map_require(&m, inspection->prefix.len <= KEY_BYTES_MAX, "prefix: at most 480 bytes");
     rpc__map_require(&m, inspection->limit <= KV_INSPECTION_LIMIT_MAX, "limit: at most 1000");
     if (m.problem == NULL)
@@ -92,12 +134,38 @@ static void map_locks(struct rpc__map *m, phalanx_v1_ListLocksResponse *message,
         map_lock(m, RPC__MAP_ITEM(ListLocksResponse, locks, i), &inspected->locks[i]);
 }
 
+static void map_change(struct rpc__map *m, phalanx_v1_ListedChange *message,
+                       struct kv_listed_change *change) {
+    static const int32_t kinds[] = {[KV_CHANGE_UPDATE] = phalanx_v1_CHANGE_KIND_UPDATE,
+                                    [KV_CHANGE_CREATE] = phalanx_v1_CHANGE_KIND_CREATE,
+                                    [KV_CHANGE_DELETE] = phalanx_v1_CHANGE_KIND_DELETE};
+    RPC__MAP(ListedChange, revision, change->revision);
+    RPC__MAP_ENUM(ListedChange, kind, change->kind, kinds);
+    RPC__MAP_BYTES(ListedChange, key, change->key);
+    RPC__MAP_BYTES(ListedChange, value, change->value);
+    RPC__MAP_BYTES(ListedChange, previous_value, change->previous_value);
+    RPC__MAP_CHILD(ListedChange, origin, rpc__map_origin, &change->origin);
+}
+
+static void map_changes(struct rpc__map *m, phalanx_v1_ListChangesResponse *message,
+                        struct kv_inspected *inspected) {
+    RPC__MAP(ListChangesResponse, revision, inspected->revision);
+    RPC__MAP(ListChangesResponse, more, inspected->has_more);
+    RPC__MAP_CHILD(ListChangesResponse, next, map_place, &inspected->next);
+    RPC__MAP(ListChangesResponse, compacted_revision, inspected->compacted_revision);
+    RPC__MAP_ARRAY(ListChangesResponse, changes, inspected->change_count, inspected->changes);
+    for (size_t i = 0; i < inspected->change_count; i++)
+        map_change(m, RPC__MAP_ITEM(ListChangesResponse, changes, i), &inspected->changes[i]);
+}
+
 grpc_slice rpc__inspected_encode(enum kv_inspection_kind kind,
                                  const struct kv_inspected *inspected) {
     struct rpc__map m;
     struct kv_inspected copy = *inspected;
     if (kind == KV_INSPECT_USAGE)
         map_usages(&m, RPC__MAP_NEW(&m, GetUsageResponse), &copy);
+    else if (kind == KV_INSPECT_CHANGES)
+        map_changes(&m, RPC__MAP_NEW(&m, ListChangesResponse), &copy);
     else
         map_locks(&m, RPC__MAP_NEW(&m, ListLocksResponse), &copy);
     return rpc__map_encode(&m);
@@ -109,12 +177,15 @@ bool rpc__inspected_decode(enum kv_inspection_kind kind, struct bytes body, upb_
     *ret_inspected = (struct kv_inspected){0};
     if (arena == NULL)
         return false;
-    void *root = kind == KV_INSPECT_USAGE
-                     ? (void *)RPC__PARSE(phalanx_v1_GetUsageResponse, body, arena)
-                     : (void *)RPC__PARSE(phalanx_v1_ListLocksResponse, body, arena);
-    if (root != NULL && kind == KV_INSPECT_USAGE)
-        map_usages(&m, root, ret_inspected);
-    else if (root != NULL)
+    void *root = NULL;
+    if (kind == KV_INSPECT_USAGE) {
+        if ((root = RPC__PARSE(phalanx_v1_GetUsageResponse, body, arena)) != NULL)
+            map_usages(&m, root, ret_inspected);
+    } else if (kind == KV_INSPECT_CHANGES) {
+        if ((root = RPC__PARSE(phalanx_v1_ListChangesResponse, body, arena)) != NULL)
+            map_changes(&m, root, ret_inspected);
+    } else if ((root = RPC__PARSE(phalanx_v1_ListLocksResponse, body, arena)) != NULL) {
         map_locks(&m, root, ret_inspected);
+    }
     return root != NULL && m.problem == NULL;
 }

@@ -8,8 +8,11 @@
 
 #define RPC__GET_USAGE "/phalanx.v1.InspectService/GetUsage"
 #define RPC__LIST_LOCKS "/phalanx.v1.InspectService/ListLocks"
+#define RPC__LIST_CHANGES "/phalanx.v1.InspectService/ListChanges"
 
 struct upb_Arena;
+
+const char *rpc__inspection_method(enum kv_inspection_kind kind);
 
 grpc_slice rpc__inspection_encode(const struct kv_request *request);
 

@@ -170,7 +170,7 @@ static void map_page(struct rpc__map *m, phalanx_v1_ScanResponse *message,
 }
 
 /* An unknown origin is an empty message. A later version's cause counts as a request. */
-static void map_origin(struct rpc__map *m, phalanx_v1_Origin *message, struct kv_origin *origin) {
+void rpc__map_origin(struct rpc__map *m, phalanx_v1_Origin *message, struct kv_origin *origin) {
     static const int32_t causes[] = {[KV_CAUSE_REQUEST] = phalanx_v1_CAUSE_REQUEST,
                                      [KV_CAUSE_LEASE_REVOKED] = phalanx_v1_CAUSE_LEASE_REVOKED,
                                      [KV_CAUSE_LEASE_EXPIRED] = phalanx_v1_CAUSE_LEASE_EXPIRED};
@@ -190,8 +190,8 @@ static void map_origins(struct rpc__map *m, phalanx_v1_GetOriginsResponse *messa
                         struct kv_response *response) {
     RPC__MAP_ARRAY(GetOriginsResponse, origins, response->origin_count, response->origins);
     for (size_t i = 0; i < response->origin_count; i++)
-        map_origin(m, RPC__MAP_ITEM(GetOriginsResponse, origins, i),
-                   (struct kv_origin *)&response->origins[i]);
+        rpc__map_origin(m, RPC__MAP_ITEM(GetOriginsResponse, origins, i),
+                        (struct kv_origin *)&response->origins[i]);
 }
 
 static void map_moment(struct rpc__map *m, phalanx_v1_FindRevisionResponse *message,

@@ -15,4 +15,8 @@ void rpc__map_kv_response(struct rpc__map *m, struct bytes body, enum kv_operati
 /* Maps a KeyValue, which both scans and watches use. */
 void rpc__map_item(struct rpc__map *m, struct phalanx_v1_KeyValue *message, struct kv_item *item);
 
+struct phalanx_v1_Origin;
+void rpc__map_origin(struct rpc__map *m, struct phalanx_v1_Origin *message,
+                     struct kv_origin *origin);
+
 #endif

@@ -33,6 +33,8 @@ static const struct rpc__method methods[] = {
      .flags = RPC__PIPELINED, .codec = &(const enum kv_inspection_kind){KV_INSPECT_USAGE}},
     {RPC__LIST_LOCKS, RPC__UNARY, RPC__BY_REQUEST, RPC__SMALL, .on_call = rpc__kv_on_call,
      .flags = RPC__PIPELINED, .codec = &(const enum kv_inspection_kind){KV_INSPECT_LOCKS}},
+    {RPC__LIST_CHANGES, RPC__UNARY, RPC__BY_REQUEST, RPC__SMALL, .on_call = rpc__kv_on_call,
+     .flags = RPC__PIPELINED, .codec = &(const enum kv_inspection_kind){KV_INSPECT_CHANGES}},
 };
 
 const struct rpc_service rpc__inspect_service = {

@@ -1,4 +1,4 @@
-/* phalanx.v1.InspectService: usage and locks. */
+/* phalanx.v1.InspectService: usage, locks and changes. */
 #ifndef PHALANX_RPC_NATIVE_INSPECT_SERVICE_H
 #define PHALANX_RPC_NATIVE_INSPECT_SERVICE_H
 

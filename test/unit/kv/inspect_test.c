@@ -1,4 +1,4 @@
-/* Inspections: usage against a plain model, and who holds a lock. */
+/* Inspections: usage against a plain model, who holds a lock, and what has changed. */
 #include "kv/inspect.h"
 #include "kv/pin.h"
 #include "support/chance.h"
@@ -237,6 +237,103 @@ static void versions_come_in_pages_down_to_the_compaction(void **state) {
     scan_close(r, &scan);
 }
 
+/* ---- Changes --------------------------------------------------------------------------------- */
+
+#define REVISIONS 3000
+
+static const char *const changed_keys[] = {"a", "a-b/x", "a/x", "a/y/z", "b"};
+#define CHANGED_KEY_COUNT (sizeof changed_keys / sizeof changed_keys[0])
+
+/* What each revision did to each key. The value of a put is its revision. */
+struct past {
+    struct {
+        bool is_changed;
+        enum kv_change_kind kind;
+        int64_t previous;
+    } at[REVISIONS + 1][CHANGED_KEY_COUNT];
+};
+
+/* The folder a/ is quiet for most of the time, so the walk crosses many windows. */
+static void write_a_past(struct applier *r, struct past *past, struct chance *chance) {
+    int64_t current[CHANGED_KEY_COUNT] = {0};
+    for (int64_t revision = applier_meta(r)->revision + 1; revision <= REVISIONS; revision++) {
+        struct kv_op ops[CHANGED_KEY_COUNT];
+        struct kv_txn txn = {.success = ops};
+        char value[16];
+        bool is_quiet = revision > 200 && revision < 2900;
+        (void)snprintf(value, sizeof value, "%d", (int)revision);
+        for (size_t k = 0; k < CHANGED_KEY_COUNT; k++) {
+            if (k + 1 < CHANGED_KEY_COUNT && (is_quiet || chance_one_in(chance, 2)))
+                continue;
+            bool deletes = current[k] != 0 && chance_one_in(chance, 4);
+            ops[txn.success_count++] =
+                deletes ? a_delete(changed_keys[k], "") : a_put(changed_keys[k], value);
+            past->at[revision][k].is_changed = true;
+            past->at[revision][k].kind = deletes           ? KV_CHANGE_DELETE
+                                         : current[k] != 0 ? KV_CHANGE_UPDATE
+                                                           : KV_CHANGE_CREATE;
+            past->at[revision][k].previous = current[k];
+            current[k] = deletes ? 0 : revision;
+        }
+        assert_int_equal(applier_txn(r, &txn).revision, revision);
+        if (chance_one_in(chance, 500))
+            applier_flush(r);
+    }
+}
+
+static void assert_number(struct bytes value, int64_t number) {
+    char text[16] = "";
+    if (number != 0)
+        (void)snprintf(text, sizeof text, "%d", (int)number);
+    assert_name(value, text);
+}
+
+/* `keys` has a bit for each of the changed keys that the path selects. */
+static void assert_changes(struct applier *r, const struct past *past, const char *path,
+                           unsigned keys, int64_t after) {
+    struct scan scan = {.inspection = {KV_INSPECT_CHANGES, bytes_of_text(path), .limit = 7,
+                                       .after_revision = after, .wants_values = true}};
+    const struct kv_inspected *page = run(r, &scan);
+    size_t taken = 0;
+    for (int64_t revision = REVISIONS; revision > after && revision > page->compacted_revision;
+         revision--) {
+        for (size_t k = 0; k < CHANGED_KEY_COUNT; k++) {
+            if (!past->at[revision][k].is_changed || !(keys >> k & 1))
+                continue;
+            if (taken == page->change_count) {
+                assert_true(page->has_more && taken == scan.inspection.limit);
+                scan.inspection.start = page->next;
+                scan_close(r, &scan);
+                page = run(r, &scan);
+                taken = 0;
+            }
+            const struct kv_listed_change *change = &page->changes[taken++];
+            assert_int_equal(change->revision, revision);
+            assert_int_equal(change->kind, past->at[revision][k].kind);
+            assert_name(change->key, changed_keys[k]);
+            assert_number(change->value, change->kind == KV_CHANGE_DELETE ? 0 : revision);
+            assert_number(change->previous_value, past->at[revision][k].previous);
+        }
+    }
+    assert_true(taken == page->change_count && !page->has_more);
+    scan_close(r, &scan);
+}
+
+static void changes_come_in_pages_down_to_the_compaction(void **state) {
+    static struct past past;
+    struct applier *r = *state;
+    struct chance chance = {1};
+    write_a_past(r, &past, &chance);
+    for (int round = 0; round < 2; round++) {
+        assert_changes(r, &past, "", 0x1f, 0);
+        assert_changes(r, &past, "a", 0x0d, 0);
+        assert_changes(r, &past, "a/", 0x0c, 150);
+        assert_changes(r, &past, "a/y/z", 0x08, 0);
+        assert_changes(r, &past, "a-", 0, 0);
+        applier_compact_all(r, 100 + round);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, applier_setup, applier_teardown)
 
 int main(void) {
@@ -247,6 +344,7 @@ int main(void) {
         TEST(the_oldest_key_under_a_name_holds_the_lock),
         TEST(a_long_queue_is_counted_and_its_front_listed),
         TEST(versions_come_in_pages_down_to_the_compaction),
+        TEST(changes_come_in_pages_down_to_the_compaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
