@@ -55,6 +55,7 @@ static const struct {
     {"backup failover", "s3://bucket/prefix -cluster 72a59b3eddce3c44"},
     {"backup unseal", "s3://bucket/prefix 00000001c08c1ddc"},
     {"backup history", "s3://bucket/prefix config/color"},
+    {"invite", "ann -read shop/prod -write shop/staging -ttl 1d > ann.env"},
     {"cert", "ann -ttl 90d"},
     {"cert revoke", "ann.pem"},
     {"login", "ann"},

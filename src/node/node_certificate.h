@@ -20,6 +20,8 @@ struct node_certificate {
     char serial[NODE_SERIAL_LEN_MAX + 1]; /* in upper-case hexadecimal, as OpenSSL prints it */
     uint64_t issued_at_ms;                /* since 1970; 0: from `phalanx cert` before 2.4 */
     uint64_t expires_at_s;
+    bool
+        is_temporary; /* from `phalanx invite -ttl`: it is meant to expire, which raises no alert */
 };
 
 /* From this moment on, in seconds since 1970, the certificate is near its end: in the last tenth of

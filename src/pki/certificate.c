@@ -222,6 +222,8 @@ enum status pki_issue(const struct pki_ca *cas, size_t ca_count, const struct pk
     struct signer leaf = {.key = EVP_EC_gen(CURVE)};
     CHECK(leaf.key != NULL && ca_count > 0 && ca_count <= GOSSIP_KEYS_MAX);
     leaf.certificate = certificate_new(leaf.key, request->expires_at_s);
+    if (request->is_temporary)
+        CHECK(add_to_subject(leaf.certificate, NID_organizationalUnitName, PKI_TEMPORARY_UNIT));
     bool is_valid = request->common_name == NULL ||
                     add_to_subject(leaf.certificate, NID_commonName, request->common_name);
     if (is_valid) {

@@ -61,12 +61,20 @@ void cluster_key_issue_node(const struct cluster_key *key, const char *hosts,
     CHECK(issue(key, &request, ret_identity) == STATUS_OK);
 }
 
-enum status cluster_key_issue_client(const struct cluster_key *key, const char *user,
-                                     uint64_t expires_at_s, struct pki_identity *ret_identity) {
-    const struct pki_request request = {.common_name = user, .expires_at_s = expires_at_s};
+enum status cluster_key_issue_requested(const struct cluster_key *key,
+                                        const struct pki_request *request,
+                                        struct pki_identity *ret_identity) {
+    const char *user = request->common_name;
+    CHECK(user != NULL && request->hosts == NULL);
     /* Clients may match a server's name with a common name, also with a final dot or a wildcard. */
     if (strcasecmp(user, CLUSTER_KEY_NODE_NAME) == 0 ||
         strcasecmp(user, CLUSTER_KEY_NODE_NAME ".") == 0 || strncmp(user, "*.", 2) == 0)
         return STATUS_INVALID;
-    return issue(key, &request, ret_identity);
+    return issue(key, request, ret_identity);
+}
+
+enum status cluster_key_issue_client(const struct cluster_key *key, const char *user,
+                                     uint64_t expires_at_s, struct pki_identity *ret_identity) {
+    const struct pki_request request = {.common_name = user, .expires_at_s = expires_at_s};
+    return cluster_key_issue_requested(key, &request, ret_identity);
 }

@@ -16,8 +16,8 @@ uint64_t pki_expires_at_s(const X509 *certificate) {
     return unix_s_of(X509_get0_notAfter(certificate));
 }
 
-static void copy_common_name(const X509_NAME *name, char *ret_text, size_t capacity) {
-    int at = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
+static void copy_name(const X509_NAME *name, int nid, char *ret_text, size_t capacity) {
+    int at = X509_NAME_get_index_by_NID(name, nid, -1);
     uint8_t *text = NULL;
     if (at >= 0 &&
         ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at))) > 0)
@@ -34,10 +34,13 @@ struct node_certificate pki_describe(const X509 *certificate) {
     size_t len = least((size_t)ASN1_STRING_length(number), NODE_SERIAL_LEN_MAX / 2);
     for (size_t i = 0; i < len; i++)
         snprintf(facts.serial + 2 * i, sizeof "FF", "%02X", serial[i]);
-    copy_common_name(X509_get_subject_name(certificate), facts.user, sizeof facts.user);
-    copy_common_name(X509_get_issuer_name(certificate), facts.issuer, sizeof facts.issuer);
+    copy_name(X509_get_subject_name(certificate), NID_commonName, facts.user, sizeof facts.user);
+    copy_name(X509_get_issuer_name(certificate), NID_commonName, facts.issuer, sizeof facts.issuer);
     if (strncmp(facts.issuer, CLUSTER_KEY_CA_NAME " ", sizeof CLUSTER_KEY_CA_NAME) != 0)
         return facts;
+    char unit[sizeof PKI_TEMPORARY_UNIT + 1] = "";
+    copy_name(X509_get_subject_name(certificate), NID_organizationalUnitName, unit, sizeof unit);
+    facts.is_temporary = strcmp(unit, PKI_TEMPORARY_UNIT) == 0;
     for (size_t i = 1; len == PKI_SERIAL_BYTES && i <= sizeof facts.issued_at_ms; i++)
         facts.issued_at_ms = facts.issued_at_ms << 8 | serial[i];
     if (facts.expires_at_s == PKI_NEVER)

@@ -26,12 +26,16 @@ struct pki_ca {
 #define PKI_FINGERPRINT_BYTES (sizeof "0123456789ab")
 void pki_ca_fingerprint(const struct pki_ca *ca, char ret_text[static PKI_FINGERPRINT_BYTES]);
 
+/* The organizational unit in the subject of a temporary certificate. */
+#define PKI_TEMPORARY_UNIT "temporary"
+
 struct pki_request {
     const char *common_name; /* UTF-8; NULL: none */
     /* DNS names and IP addresses with commas, shorter than PKI_HOSTS_BYTES_MAX. Other items and
      * repetitions are left out. NULL: the certificate is valid only for clients. */
     const char *hosts;
     uint64_t expires_at_s; /* Unix time; validity starts in 1970, as a verifier's clock may lag */
+    bool is_temporary;     /* see struct node_certificate */
 };
 
 /* PEM texts. */
@@ -92,5 +96,10 @@ void cluster_key_issue_node(const struct cluster_key *key, const char *hosts,
 MUST_USE enum status cluster_key_issue_client(const struct cluster_key *key, const char *user,
                                               uint64_t expires_at_s,
                                               struct pki_identity *ret_identity);
+
+/* The same for a request, which has a common name and no hosts. */
+MUST_USE enum status cluster_key_issue_requested(const struct cluster_key *key,
+                                                 const struct pki_request *request,
+                                                 struct pki_identity *ret_identity);
 
 #endif

@@ -194,6 +194,13 @@ struct rpc_outcome {
     int64_t least_revision; /* set by a node that relays the response: for its header */
 };
 
+/* As whom a server treats a call. */
+struct rpc_caller {
+    bool has_auth;               /* authentication is enabled */
+    struct bytes user;           /* empty unless it is */
+    uint64_t token_expires_at_s; /* since 1970; 0: no token, or one that lasts while it is used */
+};
+
 /* ---- Members: what operators see and change -------------------------------------------------- */
 
 struct rpc_member {

@@ -31,16 +31,20 @@ static void warn(uint64_t expires_at_s, uint64_t now_s) {
     struct tm parts;
     if (gmtime_r(&(time_t){(time_t)expires_at_s}, &parts) != NULL)
         (void)strftime(when, sizeof when, "%F %T UTC", &parts); /* it fits */
-    cli_error("warning: the client certificate %s %s at %s; renew it (see `phalanx help cert`)",
-              pem_shown(followed.path), now_s < expires_at_s ? "expires" : "has expired", when);
+    cli_error("warning: the client certificate %s %s at %s; renew it (see `phalanx help %s`)",
+              pem_shown(followed.path), now_s < expires_at_s ? "expires" : "has expired", when,
+              followed.certificate.is_temporary ? "invite" : "cert");
 }
 
 static void warn_if_due(void) {
     uint64_t now_s = clock_unix_ms() / 1000;
     uint64_t expires_at_s = followed.certificate.expires_at_s;
+    uint64_t due_at_s = followed.certificate.is_temporary
+                            ? expires_at_s
+                            : node_certificate_due_at_s(&followed.certificate);
     bool has_warned =
         followed.warned_expiry_s == expires_at_s && now_s < followed.warned_at_s + DAY_S;
-    if (has_warned || now_s < node_certificate_due_at_s(&followed.certificate))
+    if (has_warned || now_s < due_at_s)
         return;
     followed.warned_at_s = now_s;
     followed.warned_expiry_s = expires_at_s;

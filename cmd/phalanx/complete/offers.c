@@ -134,9 +134,9 @@ static void add_flag_values(struct cli_offers *offers, struct line *line) {
     offers->wants_files = names_file(bytes_of_text(info->argument));
     if (info->choices != NULL)
         add_choices(offers, bytes_of_text(info->choices), ' ');
-    else if (flag == CLI_FLAG_CONTEXT)
+    else if (flag == CLI_FLAG_CONTEXT || flag == CLI_FLAG_FROM_CONTEXT)
         add_contexts(offers);
-    else if (flag == CLI_FLAG_PREFIX)
+    else if (flag == CLI_FLAG_PREFIX || flag == CLI_FLAG_READ || flag == CLI_FLAG_WRITE)
         cli_offer_keys(offers, &line->flags, offers->flag_len > 0);
 }
 
@@ -177,7 +177,8 @@ static void add_arguments(struct cli_offers *offers, struct line *line) {
         add_choices(offers, bytes_of_text(command->choices), ' ');
     else if (islower(name.data[0]))
         add_choices(offers, name, '|');
-    else if (is_one_of(name, " KEY PREFIX START END ") || command->run == cli_run_backup_history)
+    else if (is_one_of(name, " KEY PREFIX START END X A B ") ||
+             command->run == cli_run_backup_history)
         cli_offer_keys(offers, &line->flags, line->has_dashes);
     else if (is_one_of(name, " NODE OLD NEW ") && command->run != cli_run_member_add)
         cli_offer_members(offers, &line->flags, member_choice_of(command, position));

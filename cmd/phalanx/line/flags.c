@@ -207,6 +207,29 @@ static const char *set_before(struct cli_flags *flags, const char *text) {
     return parse_past(text, &flags->before_at_ms);
 }
 
+/* The word "ago" may be left out, as in `docker logs --since 1h`. */
+static const char *set_since(struct cli_flags *flags, const char *text) {
+    char ago[64];
+    (void)snprintf(ago, sizeof ago, "%s ago", text);
+    return parse_past(ago, &flags->since_at_ms) == NULL ? NULL
+                                                        : parse_past(text, &flags->since_at_ms);
+}
+
+static const char *add_path_grant(struct cli_flags *flags, const char *text, bool may_write) {
+    if (flags->path_grant_count == CLI_PATH_GRANTS_MAX)
+        return "given at most 32 times; `phalanx role grant` adds more";
+    flags->path_grants[flags->path_grant_count++] = (struct cli_path_grant){text, may_write};
+    return text[0] != '\0' ? NULL : "a key or a folder, and not empty";
+}
+
+static const char *set_read(struct cli_flags *flags, const char *text) {
+    return add_path_grant(flags, text, false);
+}
+
+static const char *set_write(struct cli_flags *flags, const char *text) {
+    return add_path_grant(flags, text, true);
+}
+
 static const char *set_cluster(struct cli_flags *flags, const char *text) {
     flags->cluster_id = strtoull(text, NULL, 16);
     bool is_valid = flags->cluster_id != 0 && text[strspn(text, "0123456789abcdefABCDEF")] == '\0';
@@ -436,6 +459,14 @@ static const struct {
                          TEXT(bundle, "a file")},
     [CLI_FLAG_EDIT] = {{"edit", NULL, NULL, "let the Data tab create, edit and delete keys"},
                        SWITCH(is_editing)},
+    [CLI_FLAG_SINCE] = {{"since", "TIME", NULL,
+                         "only from this time on: RFC 3339, or like 1h or \"10m ago\""},
+                        .set = set_since},
+    [CLI_FLAG_READ] = {{"read", "X", NULL, "may read this key or folder; can be repeated"},
+                       .set = set_read},
+    [CLI_FLAG_WRITE] = {{"write", "X", NULL,
+                         "may read and write this key or folder; can be repeated"},
+                        .set = set_write},
     [CLI_FLAG_HELP] = {{"help", NULL, NULL, "print this help"}, SWITCH(wants_help)},
     [CLI_FLAG_VERSION] = {{"version", NULL, NULL, "print the program's version"},
                           SWITCH(wants_version)},

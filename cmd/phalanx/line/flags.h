@@ -83,6 +83,9 @@ enum cli_flag {
     CLI_FLAG_IGNORE_NOTICES,
     CLI_FLAG_BUNDLE,
     CLI_FLAG_EDIT,
+    CLI_FLAG_SINCE,
+    CLI_FLAG_READ,
+    CLI_FLAG_WRITE,
     CLI_FLAG_HELP,
     CLI_FLAG_VERSION,
     CLI_FLAG_COUNT,
@@ -103,6 +106,13 @@ _Static_assert(CLI_FLAG_COUNT <= 128, "a set of flags has 128 bits");
 /* Returns the NAME:PASSWORD that the file has now from which `user` was read, or NULL. The caller
  * frees the result. Any thread may call it. */
 typedef char *cli_user_reader(const char *user);
+
+/* One -read or -write of `invite`. */
+struct cli_path_grant {
+    const char *path;
+    bool may_write;
+};
+#define CLI_PATH_GRANTS_MAX ((size_t)32)
 
 struct cli_flags {
     cli_flag_set given; /* set of those on the command line; the others have their defaults */
@@ -180,8 +190,11 @@ struct cli_flags {
     bool allows_plaintext;
     bool is_strict;
     bool ignores_notices;
-    const char *bundle; /* a path; NULL: not given */
-    bool is_editing;    /* dashboard: the page may write keys */
+    const char *bundle;   /* a path; NULL: not given */
+    bool is_editing;      /* dashboard: the page may write keys */
+    uint64_t since_at_ms; /* since 1970; 0: not given */
+    struct cli_path_grant path_grants[CLI_PATH_GRANTS_MAX];
+    size_t path_grant_count;
     bool wants_help;
     bool wants_version;
 };

@@ -4,6 +4,7 @@
 #include "phalanx/client/tls.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/context.h"
 #include "phalanx/shared/context_file.h"
 #include "pki/pem.h"
 
@@ -31,7 +32,7 @@ static void make_folders(char *path) {
     }
 }
 
-/* A path becomes absolute. A line feed, as in PEM text, becomes the two characters \n. */
+/* A path becomes absolute. */
 static bool write_variable(FILE *file, size_t index, const char *value) {
     char path[PATH_MAX];
     if (value[0] == '\0')
@@ -44,13 +45,7 @@ static bool write_variable(FILE *file, size_t index, const char *value) {
         }
         value = path;
     }
-    fprintf(file, "%s=", cli_context_variables[index]);
-    for (; *value != '\0'; value++)
-        if (*value == '\n')
-            fputs("\\n", file);
-        else
-            fputc(*value, file);
-    fputc('\n', file);
+    cli_context_print_variable(file, index, value);
     return true;
 }
 
@@ -84,16 +79,48 @@ static bool write_variables(FILE *file, const struct cli_flags *flags) {
     return true;
 }
 
+/* Without FILE, stdin is read if nothing else says what to save. A script's stdin may be a pipe
+ * that never ends, so a pipe also yields to PHALANX_ADDR. */
+static const char *source_of(const struct cli_invocation *invocation) {
+    struct stat input;
+    if (invocation->argument_count > 1)
+        return invocation->arguments[1];
+    if ((invocation->flags->given & CLI_CONNECTION_FLAGS) != 0 || fstat(STDIN_FILENO, &input) != 0)
+        return NULL;
+    bool is_piped = S_ISFIFO(input.st_mode) && !cli_context_has_own_address();
+    return is_piped || (S_ISREG(input.st_mode) && input.st_size > 0) ? "-" : NULL;
+}
+
+static bool read_source(const char *source, struct cli_flags *flags) {
+    bool is_stdin = strcmp(source, "-") == 0;
+    const char *shown = is_stdin ? "stdin" : secret_path_shown(source);
+    int fd = is_stdin ? STDIN_FILENO : open(source, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        cli_error_hiding_secrets("context save: %s: %s", shown, strerror(errno));
+        return false;
+    }
+    bool is_read = cli_context_read(fd, shown, flags);
+    (void)close(fd); /* it was only read */
+    if (is_read && !cli_context_has_address(flags))
+        cli_error("context save: %s has no PHALANX_ADDR; give the output of `phalanx invite`, or "
+                  "-addr",
+                  shown);
+    return is_read && cli_context_has_address(flags);
+}
+
 enum cli_exit cli_run_context_save(const struct cli_invocation *invocation) {
-    const char *name = invocation->arguments[0];
+    const char *name = invocation->arguments[0], *source = source_of(invocation);
+    struct cli_flags flags = *invocation->flags;
     char path[PATH_MAX], draft[PATH_MAX];
     if (!cli_context_is_name(name))
         return CLI_EXIT_USAGE;
+    if (source != NULL && !read_source(source, &flags))
+        return CLI_EXIT_ERROR;
     cli_context_path(CONTEXT_FOLDER, ".XXXXXX", draft);
     make_folders(draft);
     int fd = mkostemp(draft, O_CLOEXEC); /* only its owner can read it */
     FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
-    bool is_valid = file == NULL || write_variables(file, invocation->flags);
+    bool is_valid = file == NULL || write_variables(file, &flags);
     bool is_synced =
         file != NULL && fflush(file) == 0 &&
         file_attributes_keep(fd, AT_FDCWD, cli_context_path(CONTEXT_FOLDER, name, path)) &&

@@ -10,6 +10,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+/* Holds a large bundle of CA certificates as text. */
+#define LINE_BYTES_MAX (1024 * 1024)
+
 static bool is_applied;
 static char applied_path[PATH_MAX];
 static const char *applied_user; /* NULL: the user is not from a context */
@@ -46,11 +49,12 @@ static bool take_line(char *line) {
 }
 
 static bool take_lines(FILE *file, const char *path) {
-    char *line = NULL;
-    size_t capacity = 0;
+    char *line = malloc(LINE_BYTES_MAX);
     size_t number = 1;
     bool is_valid = true;
-    while (getline(&line, &capacity, file) >= 0 && (is_valid = take_line(line)))
+    CHECK(line != NULL);
+    while (fgets(line, LINE_BYTES_MAX, file) != NULL &&
+           (is_valid = (strchr(line, '\n') != NULL || feof(file)) && take_line(line)))
         number++;
     free(line);
     is_valid = is_valid && !ferror(file);
@@ -93,6 +97,19 @@ static char *reread_user(const char *user) {
     return found;
 }
 
+bool cli_context_read(int fd, const char *name, struct cli_flags *flags) {
+    FILE *file = text_file_open(fd);
+    forget_credentials();
+    bool is_read = take_lines(file, name);
+    (void)fclose(file); /* read-only, so an error is harmless */
+    cli_flags_read_variables(flags);
+    return is_read;
+}
+
+bool cli_context_has_own_address(void) {
+    return !is_applied && *cli_context_variable(cli_context_variables[CONTEXT_ADDR]) != '\0';
+}
+
 bool cli_context_apply(struct cli_flags *flags) {
     char target[PATH_MAX], *path = applied_path;
     const char *name = cli_context_effective_name(flags, target);
@@ -107,12 +124,8 @@ bool cli_context_apply(struct cli_flags *flags) {
         cli_context_fail(name, path);
         return false;
     }
-    FILE *file = text_file_open(fd);
-    forget_credentials();
-    bool is_read = take_lines(file, path);
-    (void)fclose(file); /* read-only, so errors from either close are harmless */
-    (void)close(fd);
-    cli_flags_read_variables(flags);
+    bool is_read = cli_context_read(fd, path, flags);
+    (void)close(fd); /* read-only, so an error is harmless */
     applied_user = flags->user == getenv(cli_context_variables[CONTEXT_USER]) ? flags->user : NULL;
     flags->reread_user = reread_user;
     is_applied = setenv("PHALANX_CONTEXT", name, true) == 0;

@@ -17,4 +17,11 @@ MUST_USE bool cli_context_apply(struct cli_flags *flags);
  * processes get PHALANX_CONTEXT instead of such variables. */
 bool cli_context_owns_secret(const char *entry);
 
+/* Replaces the connection's variables by those of a file, which messages call `name`, and updates
+ * the flags that were not given. False: a line on stderr says what is wrong. */
+MUST_USE bool cli_context_read(int fd, const char *name, struct cli_flags *flags);
+
+/* Whether the user has set PHALANX_ADDR, and no context has replaced it. */
+bool cli_context_has_own_address(void);
+
 #endif

@@ -20,6 +20,17 @@ const char *cli_context_variable(const char *name) {
     return text != NULL ? text : "";
 }
 
+void cli_context_print_variable(FILE *out, size_t index, const char *value) {
+    const char *quote = strchr(value, '\n') != NULL ? "\"" : "";
+    (void)fprintf(out, "%s=%s", cli_context_variables[index], quote);
+    for (; *value != '\0'; value++)
+        if (*value == '\n')
+            (void)fputs("\\n", out);
+        else
+            (void)fputc(*value, out);
+    (void)fprintf(out, "%s\n", quote);
+}
+
 const char *cli_context_path(const char *folder, const char *name, char path[static PATH_MAX]) {
     const char *config = cli_context_variable("XDG_CONFIG_HOME");
     snprintf(path, PATH_MAX, "%s%s/phalanx/%s%s", *config ? config : cli_context_variable("HOME"),

@@ -8,6 +8,7 @@
 #include "phalanx/line/flags.h"
 
 #include <limits.h>
+#include <stdio.h>
 
 #define CONTEXT_FOLDER "contexts/"
 #define CONTEXT_CURRENT "current"
@@ -30,6 +31,10 @@ extern const char *const cli_context_variables[CONTEXT_COUNT];
 
 /* The value of a variable of the environment. Empty: it is not set. */
 const char *cli_context_variable(const char *name);
+
+/* Prints one line of a context. PEM text is quoted, so that a shell can read the line too, and its
+ * line feeds become the two characters \n. */
+void cli_context_print_variable(FILE *out, size_t index, const char *value);
 
 /* Fills `path` with that of a file in the CLI's configuration, and returns it. */
 const char *cli_context_path(const char *folder, const char *name, char path[static PATH_MAX]);

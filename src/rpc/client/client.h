@@ -168,6 +168,10 @@ void rpc_client_set_read_rule(struct rpc_client *client, struct bytes prefix, st
 void rpc_client_revoke(struct rpc_client *client, const struct revocation *revocation,
                        uint64_t timeout_ms, struct rpc_outcome *ret_outcome);
 
+/* ClusterService.GetCaller. The user is valid until the client's next call. */
+void rpc_client_caller(struct rpc_client *client, uint64_t timeout_ms,
+                       struct rpc_caller *ret_caller, struct rpc_outcome *ret_outcome);
+
 /* ClusterService.ListRevocations; on RPC_OK, `list` is filled as in revocations.h. */
 void rpc_client_revocations(struct rpc_client *client, struct wire_writer *list,
                             uint64_t timeout_ms, struct rpc_outcome *ret_outcome);

@@ -339,6 +339,15 @@ void rpc_client_revoke(struct rpc_client *client, const struct revocation *revoc
               rpc__revocation_encode(revocation), timeout_ms, ret_outcome, &ignored);
 }
 
+void rpc_client_caller(struct rpc_client *client, uint64_t timeout_ms,
+                       struct rpc_caller *ret_caller, struct rpc_outcome *ret_outcome) {
+    struct bytes body;
+    if (ask(client, "/phalanx.v1.ClusterService/GetCaller", grpc_empty_slice(), timeout_ms,
+            ret_outcome, &body) &&
+        !rpc__caller_decode(body, ret_caller))
+        outcome_unreadable(ret_outcome);
+}
+
 void rpc_client_revocations(struct rpc_client *client, struct wire_writer *list,
                             uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
     struct bytes body;

@@ -65,6 +65,10 @@ const char *rpc__revocation_decode(struct bytes body, struct wire_writer *w);
 grpc_slice rpc__revocations_encode(struct bytes list);
 const char *rpc__revocations_decode(struct bytes body, struct wire_writer *w);
 
+/* GetCallerResponse. The decoded user lies in `body`. False: the body is malformed. */
+grpc_slice rpc__caller_encode(const struct rpc_caller *caller);
+bool rpc__caller_decode(struct bytes body, struct rpc_caller *ret_caller);
+
 /* GetPage. The decoded HTTP message lies in `body`. False: the body is malformed. */
 grpc_slice rpc__page_request_encode(struct bytes request);
 bool rpc__page_request_decode(struct bytes body, struct bytes *ret_request);

@@ -3,6 +3,7 @@
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/native/service.h"
 #include "rpc/native/viewer.h"
+#include "rpc/server/caller.h"
 #include "rpc/server/load.h"
 #include "rpc/server/send.h"
 #include "rpc/transport/tls_clients.h"
@@ -43,6 +44,17 @@ void rpc__revocations_on_call(struct rpc_call *call) {
     grpc_slice body = rpc__revocations_encode(rpc_get_revocations(memory));
     free(memory);
     rpc__call_respond_with(call, body);
+}
+
+void rpc__caller_on_call(struct rpc_call *call) {
+    if (rpc__refuse_unless_empty(call))
+        return;
+    struct rpc_caller caller = {.has_auth = rpc__has_auth(call->queue->server)};
+    if (caller.has_auth && call->caller != NULL) {
+        caller.user = call->caller->login.caller.user;
+        caller.token_expires_at_s = call->caller->login.expires_at_s;
+    }
+    rpc__call_respond_with(call, rpc__caller_encode(&caller));
 }
 
 static void send_report(struct rpc_call *call, const struct node_viewer *viewer) {

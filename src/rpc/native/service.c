@@ -49,6 +49,8 @@ static const struct rpc__method methods[] = {
      .codec = CODEC(.decode_setting = rpc__native_decode_revocation)},
     {"/phalanx.v1.ClusterService/ListRevocations", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,
      .on_call = rpc__revocations_on_call},
+    {"/phalanx.v1.ClusterService/GetCaller", RPC__UNARY, RPC__FOR_USERS, RPC__SMALL,
+     .on_call = rpc__caller_on_call},
     {"/phalanx.v1.ClusterService/SaveSnapshot", RPC__SERVER_STREAM, RPC__FOR_ROOT, RPC__SMALL,
      .on_call = rpc__snapshot_on_call, .flags = RPC__AUDITED},
     {"/phalanx.v1.ClusterService/TakeBackup", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,

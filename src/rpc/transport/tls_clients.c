@@ -99,7 +99,8 @@ struct rpc_expiry rpc_client_certificates_expiry(void) {
     pthread_mutex_lock(&lock);
     forget_unused();
     for (const struct use *use = uses; use != NULL; use = use->next)
-        if (use->shown.certificate.issued_at_ms != NODE_ISSUED_BY_KEY_HOLDER)
+        if (use->shown.certificate.issued_at_ms != NODE_ISSUED_BY_KEY_HOLDER &&
+            !use->shown.certificate.is_temporary)
             rpc__expiry_add(&expiry, rpc__lifetime_of(&use->shown.certificate), now_s);
     pthread_mutex_unlock(&lock);
     return expiry;

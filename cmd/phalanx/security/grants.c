@@ -1,0 +1,103 @@
+#include "phalanx/security/grants.h"
+
+#include "phalanx/output/output.h"
+
+#include <stdlib.h>
+
+/* ---- Reading --------------------------------------------------------------------------------- */
+
+static struct bytes keep(struct cli_grants *grants, struct bytes bytes) {
+    const struct bytes copy = arena_copy(&grants->memory, bytes);
+    CHECK(copy.data != NULL || bytes.len == 0);
+    return copy;
+}
+
+void cli_grants_add(struct cli_grants *grants, struct kv_permission permission) {
+    if (grants->permission_count == grants->permission_capacity)
+        grants->permissions = arena_grow(&grants->memory, grants->permissions, sizeof permission,
+                                         &grants->permission_capacity);
+    CHECK(grants->permissions != NULL);
+    permission.span =
+        (struct kv_span){keep(grants, permission.span.key), keep(grants, permission.span.end)};
+    grants->permissions[grants->permission_count++] = permission;
+}
+
+enum cli_exit cli_grants_read_role(struct cli_grants *grants, struct cli_caller *caller,
+                                   const char *command, struct bytes role) {
+    const struct kv_request request = {.operation = KV_AUTH_READ,
+                                       .auth = {.read = KV_AUTH_ROLE, .role = role}};
+    struct kv_response response;
+    enum cli_exit end = cli_caller_auth(caller, command, &request, &response);
+    for (size_t i = 0; end == CLI_EXIT_OK && i < response.auth.permission_count; i++)
+        cli_grants_add(grants, response.auth.permissions[i]);
+    return end;
+}
+
+enum cli_exit cli_grants_read(struct cli_grants *grants, struct cli_caller *caller,
+                              const char *command, struct bytes user) {
+    const struct kv_request request = {.operation = KV_AUTH_READ,
+                                       .auth = {.read = KV_AUTH_USER, .user = user}};
+    struct kv_response response;
+    enum cli_exit end = cli_caller_auth(caller, command, &request, &response);
+    if (end != CLI_EXIT_OK)
+        return end;
+    grants->role_count = response.auth.name_count;
+    grants->roles = arena_take_zeroed(&grants->memory, grants->role_count + 1, sizeof user);
+    CHECK(grants->roles != NULL);
+    for (size_t i = 0; i < grants->role_count; i++)
+        grants->roles[i] = keep(grants, response.auth.names[i]);
+    for (size_t i = 0; end == CLI_EXIT_OK && i < grants->role_count; i++)
+        if (!bytes_equal(grants->roles[i], bytes_of_text("root")))
+            end = cli_grants_read_role(grants, caller, command, grants->roles[i]);
+    return end;
+}
+
+bool cli_grants_has_role(const struct cli_grants *grants, struct bytes role) {
+    for (size_t i = 0; i < grants->role_count; i++)
+        if (bytes_equal(grants->roles[i], role))
+            return true;
+    return false;
+}
+
+void cli_grants_close(struct cli_grants *grants) {
+    arena_close(&grants->memory);
+}
+
+/* ---- Printing -------------------------------------------------------------------------------- */
+
+const char *const cli_permission_kinds[CLI_PERMISSION_KIND_COUNT] = {
+    [KV_READ] = "read", [KV_WRITE] = "write", [KV_READ_WRITE] = "readwrite"};
+
+/* Whether it is all keys that begin with its first one. */
+static bool is_prefix(const struct kv_span *span) {
+    uint8_t *memory = malloc(span->key.len + 1);
+    CHECK(memory != NULL);
+    bool is_same = bytes_equal(span->end, kv_prefix_span(span->key, memory).end);
+    free(memory);
+    return is_same;
+}
+
+void cli_print_span(const struct kv_span *span, enum cli_encoding encoding) {
+    bool is_from_first = span->key.len == 0 || bytes_equal(span->key, kv_smallest_key());
+    bool is_one = span->end.len == 0;
+    if (is_from_first && kv_span_is_open(span)) {
+        printf("all keys");
+        return;
+    }
+    printf("%s", is_one ? "" : is_prefix(span) ? "keys that begin with " : "keys from ");
+    cli_print_line_bytes(stdout, span->key, encoding);
+    if (is_one || is_prefix(span) || kv_span_is_open(span))
+        return;
+    printf(" to ");
+    cli_print_line_bytes(stdout, span->end, encoding);
+    printf(", excluded");
+}
+
+void cli_permission_json(struct json *json, const struct kv_permission *permission,
+                         enum cli_encoding encoding) {
+    json_open(json, NULL, '{');
+    json_text(json, "permission", cli_permission_kinds[permission->kind]);
+    cli_json_bytes(json, "key", permission->span.key, encoding);
+    cli_json_bytes(json, "end", permission->span.end, encoding);
+    json_close(json, '}');
+}

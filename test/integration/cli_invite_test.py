@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""`phalanx invite` hands out access in one file, and `phalanx whoami` shows it."""
+
+import datetime
+import subprocess
+
+from support import expect, keyed, main, test
+from support.shell import ERROR, OK, PRECONDITION, USAGE, Shell
+from support.story import CLI, wait_until
+from support.team import Person, Team
+from support.terminal import environment_of
+
+CLIENT_EXPIRY = "phalanx_client_certificates_end_timestamp_seconds"
+
+
+def hours_left(person):
+    expires = datetime.datetime.fromisoformat(person.json("whoami")["expires_at"])
+    return (expires - datetime.datetime.now(datetime.UTC)).total_seconds() / 3600
+
+
+@test
+def the_guest_gets_the_named_keys_and_folders_and_nothing_else(story):
+    team = Team(story)
+    for key in "shop/prod/a", "shop/prod-eu/a", "shop/motd", "shop/motd2":
+        team.root.ok("put", key, "1")
+    ann = team.invite("ann", "-read", "shop/prod", "-read", "shop/motd", "-write", "shop/test", "-write", "b/",
+                      "-ttl", "1d")
+    expect(ann.ok("get", "shop/prod/a") == ann.ok("get", "shop/motd") == b"1")
+    for key in "shop/test/a", "b/c":
+        expect(ann.ok("put", key, "2") and ann.ok("get", key) == b"2")
+    for words in (("put", "shop/prod/a", "2"), ("get", "shop/prod-eu/a"), ("get", "shop/motd2"), ("put", "b", "2"),
+                  ("put", "shop/tests", "2"), ("user", "list")):
+        ann.fails(ERROR, *words, says=["permission"])
+    text = ann.ok("whoami").decode()
+    for line in (f"address    {team.nodes[0].address}\n", "user       ann\n",
+                 "read       keys that begin with shop/prod/\n", "readwrite  keys that begin with shop/test/\n"):
+        expect(line in text, line, text)
+    expect(23 < hours_left(ann) <= 24 and not ann.json("whoami")["all_permissions"])
+    expect(hours_left(team.invite("app", "-read", "shop")) > 24 * 3000)
+
+
+@test
+def the_file_is_private_and_serves_a_context_and_a_shell(story):
+    team, file = Team(story), story.directory / "ann.env"
+
+    def shell(script, **variables):
+        done = subprocess.run(["sh", "-ec", f"umask 022; {script}", CLI, file], capture_output=True, text=True,
+                              env=environment_of(story, **variables), stdin=subprocess.DEVNULL, check=False)
+        expect(done.returncode == 0, script, done)
+        return done.stdout
+
+    shell('"$0" invite ann -write a > "$1"', **team.root.variables)
+    expect(file.stat().st_mode & 0o777 == 0o600 and keyed.OLD not in file.read_text())
+    expect(" ann\n" in shell('set -a; . "$1"; "$0" whoami'))
+    for save in '"$1"', '- < "$1"', '< "$1"':
+        script = f'"$0" context save guest {save}; "$0" whoami -context guest; "$0" context delete guest'
+        expect(" ann\n" in shell(script) and " ann\n" in shell(script, **team.root.variables), save)
+    file.write_bytes(b"\xef\xbb\xbf" + file.read_bytes().replace(b"\n", b"\r\n").rstrip())
+    expect(" ann\n" in shell('"$0" context save mailed "$1"; "$0" whoami -context mailed'))
+    expect(" root\n" in shell('echo text | "$0" context save own; "$0" whoami -context own', **team.root.variables),
+           "a script's own stdin is left alone")
+
+    file.write_text("")
+    guest = Person(story.directory / "guest")
+    guest.fails(ERROR, "context", "save", "empty", str(file), says=["no PHALANX_ADDR"])
+    guest.fails(ERROR, "context", "save", "endless", "/dev/zero", says=["line 1"])
+    guest.fails(ERROR, "context", "save", "other", "-", stdin=b"PHALANX_ADDR=a:1\nLD_PRELOAD=x\n", says=["line 2"])
+    expect(guest.ok("context", "list") == b"")
+
+
+@test
+def a_second_run_renews_but_hands_out_no_more_than_it_names(story):
+    team = Team(story)
+    root = team.root
+    team.invite("ann", "-read", "a")
+    team.invite("ann", "-read", "a")
+    team.invite("ann", "-write", "a", "-read", "b").ok("put", "a/k", "v")
+    before = root.ok("role", "show", "ann")
+    expect(root.fails(PRECONDITION, "invite", "ann", "-read", "a", "-read", "b", says=["more permissions"]) == b"")
+
+    for step in ("user add bob -no-password", "user grant bob ann", "user add eve -no-password", "user grant eve root",
+                 "role add ops", "role grant ops readwrite ops/ -prefix"):
+        root.ok(*step.split())
+    team.invite("ann", "-write", "a", "-read", "b")
+    root.fails(PRECONDITION, "invite", "ann", "-write", "a", "-write", "b", says=["bob", "would gain"])
+    root.fails(PRECONDITION, "invite", "eve", "-read", "a", says=["more permissions"])
+    root.fails(PRECONDITION, "invite", "ops", "-read", "a", says=["the role ops exists"])
+    expect(root.ok("role", "show", "ann") == before and b"ops" not in root.ok("user", "list"))
+
+
+@test
+def refuses_what_would_open_every_key(story):
+    team = Team(story, has_auth=False)
+    expect(team.root.fails(PRECONDITION, "invite", "ann", "-read", "a", says=["not enabled"]) == b"")
+    team.root.fails(USAGE, "invite", "ann", "-read", "", says=["-read"])
+    team.root.fails(USAGE, "invite", "ann", says=["-read X"])
+    team.root.fails(USAGE, "invite", "root", "-read", "a", says=["neither root"])
+    Shell(team.nodes[0].address).fails(USAGE, "invite", "ann", "-read", "a", says=["PHALANX_CLUSTER_KEY"])
+    expect(team.root.ok("user", "list") == team.root.ok("role", "list") == b"")
+
+
+@test
+def a_pass_raises_no_alert_but_a_lasting_certificate_is_watched(story):
+    team = Team(story, DEBUG_PAGES="on")
+    node = team.nodes[0]
+    team.invite("visitor", "-read", "a", "-ttl", "1h").ok("whoami")
+    app = team.invite("app", "-read", "a")
+    expires = datetime.datetime.fromisoformat(app.json("whoami")["expires_at"]).timestamp()
+    wait_until(lambda: node.metric(CLIENT_EXPIRY), 60, "that a certificate is watched")
+    expect(abs(node.metric(CLIENT_EXPIRY) - expires) < 3600, "the pass, which expires first, does not count")
+
+
+@test
+def whoami_knows_every_kind_of_login(story):
+    open_node = Shell(story.server().start().address)
+    told = open_node.json("whoami")
+    expect((told["auth_enabled"], told["user"], told["expires_at"], told["all_permissions"]) == (False, "", None, True))
+    expect(b"authentication is not enabled" in open_node.ok("whoami"))
+    for step in "user add root:secret", "user grant root root", "user add ann:hunter2", "auth enable":
+        expect(open_node(*step.split())[0] == OK, step)
+    expect(b"user       ann\n" in open_node.ok("whoami", "-user", "ann:hunter2"))
+    expect(b"no keys" in open_node.ok("whoami", "-user", "ann:hunter2"))
+    token = open_node.ok("login", "root", stdin=b"secret\n").decode().strip()
+    told = Person(story.directory, PHALANX_ADDR=open_node.address, PHALANX_TOKEN=token).json("whoami")
+    expect((told["user"], told["roles"], told["all_permissions"]) == ("root", ["root"], True), told)
+    expect(open_node("whoami")[0] != OK, "a caller without a login is no user")
+    expect(Team(story).root.json("whoami")["user"] == "root")
+
+
+if __name__ == "__main__":
+    main()
