@@ -37,6 +37,7 @@ enum cli_exit cli_run_delete(const struct cli_invocation *invocation);
 enum cli_exit cli_run_delete_dry(const struct cli_invocation *invocation);
 enum cli_exit cli_run_scan(const struct cli_invocation *invocation);
 enum cli_exit cli_run_watch(const struct cli_invocation *invocation);
+enum cli_exit cli_run_log(const struct cli_invocation *invocation);
 enum cli_exit cli_run_history(const struct cli_invocation *invocation);
 enum cli_exit cli_run_undo(const struct cli_invocation *invocation);
 enum cli_exit cli_run_txn(const struct cli_invocation *invocation);

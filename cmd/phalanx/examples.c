@@ -13,6 +13,7 @@ static const struct {
     {"delete", "config/ -prefix -dry-run"},
     {"scan", "-prefix config/ -keys-only"},
     {"watch", "config/ -prefix"},
+    {"log", "config/ -since 1h -diff"},
     {"history", "config/color -origin"},
     {"undo", "config/"},
     {"txn", "'version(owner) = 0' then 'put owner ann' else 'get owner'"},

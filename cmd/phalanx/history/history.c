@@ -2,7 +2,9 @@
 #include "base/container.h"
 #include "phalanx/commands.h"
 #include "phalanx/line/argument.h"
+#include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/inspect.h"
 #include "phalanx/shared/past/origin.h"
 #include "phalanx/shared/past/past.h"
 
@@ -104,6 +106,25 @@ static enum cli_exit print_compacted(struct history *h) {
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
+/* Whether keys have changed in the folder of this name. An error leaves that unknown. */
+static bool is_folder(const struct cli_past *past) {
+    struct kv_inspection inspection = {KV_INSPECT_CHANGES, past->prefix, .limit = 1};
+    struct kv_inspected page;
+    return past->prefix.len <= KEY_BYTES_MAX &&
+           cli_inspect_page(past->caller, "history", past->flags, &inspection, &page) ==
+               CLI_EXIT_OK &&
+           page.change_count > 0;
+}
+
+static enum cli_exit advise_log(const struct cli_past *past) {
+    (void)fputs("phalanx: history: this is a folder, and not a key; its changes are listed by: ",
+                stderr);
+    cli_print_key_command(stderr, "log", past->prefix);
+    cli_print_connection_flags(stderr, past->flags);
+    (void)fputc('\n', stderr);
+    return CLI_EXIT_NOT_FOUND;
+}
+
 static enum cli_exit conclude(const struct history *h) {
     const struct cli_past *past = &h->past;
     bool is_complete = cli_past_is_complete(past);
@@ -111,6 +132,8 @@ static enum cli_exit conclude(const struct history *h) {
     bool is_evident = (h->begins_at_creation || past->flags->is_json) &&
                       past->backup == CLI_BACKUP_NONE && !isatty(STDERR_FILENO);
     (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
+    if (h->printed == 0 && past->backup != CLI_BACKUP_FAILED && is_folder(past))
+        return advise_log(past);
     if (h->printed == 0)
         cli_error("history: %s: %s",
                   is_complete ? "this key has no history" : "the key may have older versions",

@@ -58,6 +58,19 @@ enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
 
 /* ---- Printing ------------------------------------------------------------------------------ */
 
+const char *cli_origin_client(const struct kv_origin *origin,
+                              char ret_text[static CLI_CLIENT_BYTES]) {
+    char address[IP_TEXT_BYTES];
+    if (origin->cause != KV_CAUSE_REQUEST)
+        (void)snprintf(ret_text, CLI_CLIENT_BYTES, "%s", kv_cause_text(origin->cause));
+    else
+        (void)snprintf(ret_text, CLI_CLIENT_BYTES, "%.*s%s%s", (int)origin->user.len,
+                       origin->user.len > 0 ? (const char *)origin->user.data : "",
+                       origin->user.len > 0 ? "@" : "",
+                       origin->address.len > 0 ? ip_text(&origin->address, address) : "unknown");
+    return ret_text;
+}
+
 void cli_origin_print(FILE *out, const struct kv_origin *origin) {
     char time[BACKUP_TIME_BYTES];
     char address[IP_TEXT_BYTES];

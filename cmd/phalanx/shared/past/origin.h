@@ -13,6 +13,11 @@ enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
                                 const struct kv_event *events, size_t count,
                                 cli_origin_visit *visit, void *context, size_t *ret_count);
 
+/* Who made a change: USER@ADDRESS, ADDRESS, or what ended the lease. Returns `ret_text`. */
+#define CLI_CLIENT_BYTES (KEY_BYTES_MAX + 64)
+const char *cli_origin_client(const struct kv_origin *origin,
+                              char ret_text[static CLI_CLIENT_BYTES]);
+
 /* Time, user, address and cause, with tabs between. */
 void cli_origin_print(FILE *out, const struct kv_origin *origin);
 /* Writes the JSON field "origin", which is null if the origin is unknown. */
