@@ -42,6 +42,7 @@ enum cli_exit cli_run_history(const struct cli_invocation *invocation);
 enum cli_exit cli_run_undo(const struct cli_invocation *invocation);
 enum cli_exit cli_run_txn(const struct cli_invocation *invocation);
 enum cli_exit cli_run_lock(const struct cli_invocation *invocation);
+enum cli_exit cli_run_env(const struct cli_invocation *invocation);
 enum cli_exit cli_run_push(const struct cli_invocation *invocation);
 enum cli_exit cli_run_mirror(const struct cli_invocation *invocation);
 enum cli_exit cli_run_mirrors(const struct cli_invocation *invocation);

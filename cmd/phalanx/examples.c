@@ -18,6 +18,7 @@ static const struct {
     {"undo", "config/"},
     {"txn", "'version(owner) = 0' then 'put owner ann' else 'get owner'"},
     {"lock", "nightly-backup -- ./backup.sh"},
+    {"env", "shop/base shop/prod -- ./shop"},
     {"push", "./config config/ -delete -wait 2m -hosts web-1,web-2"},
     {"mirror", "shop/ /etc/shop -report -exec 'systemctl restart shop && curl -fsS localhost'"},
     {"mirrors", "shop/ -hosts web-1,web-2"},
