@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs applications that depend on etcd, unchanged.
 #
-#   run.sh [milvus|dynamo|tooz|patroni|kubernetes]...    default: all of them
+#   run.sh [milvus|dynamo|tooz|coredns|patroni|kubernetes]...    default: all of them
 #
 # The first three come from PyPI, into build/dependants; see dependants_test.py. They need root.
 set -euo pipefail
@@ -21,17 +21,21 @@ from_pypi() { # name
         /usr/bin/python3 test/foreign/dependants/dependants_test.py "$1_on_etcd" "$1_on_phalanx"
 }
 
-[ $# -gt 0 ] || set -- milvus dynamo tooz patroni kubernetes
+[ $# -gt 0 ] || set -- milvus dynamo tooz coredns patroni kubernetes
 for name; do
     case $name in
         milvus | dynamo | tooz) from_pypi "$name" ;;
+        coredns)
+            coredns=$(test/foreign/tools.sh conda coredns=1.8.4)
+            PATH="$coredns:$PATH" PYTHONPATH=test/integration /usr/bin/python3 -B test/foreign/dependants/coredns_test.py
+            ;;
         patroni)
             scripts/setup.sh patroni
             test/foreign/patroni/run.sh
             ;;
         kubernetes) test/foreign/kubernetes/run.sh ;;
         *)
-            echo "dependants: there is no $name; choose from milvus, dynamo, tooz, patroni and kubernetes" >&2
+            echo "dependants: there is no $name; choose from milvus, dynamo, tooz, coredns, patroni and kubernetes" >&2
             exit 2
             ;;
     esac
