@@ -30,7 +30,7 @@ literal() { # text as it stands
 
 # "put", "snapshot save": the words in small letters that begin each line of the list.
 commands() {
-    "$client" help | sed -nE 's/^  ([a-z-]+( [a-z-]+)?)( \[?[A-Z].*|  .*)$/\1/p'
+    "$client" help all | sed -nE 's/^  ([a-z-]+( [a-z-]+)?)( \[?[A-Z].*|  .*)$/\1/p'
 }
 
 # Flags that many commands take are told once, at the end.
@@ -73,7 +73,7 @@ client_page() {
     echo ".SH COMMANDS"
     describe_commands
     echo ".SH ADDRESSES AND EXIT STATUSES"
-    "$client" help | sed -n '/^`phalanx help/,$p' | literal
+    "$client" help all | sed -n '/^`phalanx help/,$p' | literal
     echo ".SH SEE ALSO"
     echo ".BR phalanx\\-server (8)"
 }

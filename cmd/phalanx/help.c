@@ -11,23 +11,30 @@
 
 #define COMMON_FLAGS (CLI_CONNECTION_FLAGS | CLI_FLAG_BIT(CLI_FLAG_HELP))
 
-/* The sections of the list, by the first words of their commands. The last one has all others. */
+/* The commands of each group, by their first words. The folders of the sources have these names. */
 static const struct {
+    const char *name;
     const char *title;
     const char *words;
-} sections[] = {
-    {"Keys", " put get ls edit delete scan watch history undo txn du "},
-    {"Monitoring", " health doctor status top clients dashboard "},
-    {"Maintenance", " ok-to-stop compact defrag "},
-    {"Configuration, service discovery, locks and leases",
-     " push mirror mirrors register lock locks elect lease "},
-    {"Backup, import and recovery", " export import snapshot backup recover "},
-    {"Membership and placement", " members member transfer-leader leader reads "},
-    {"Security", " keygen cert revocations login auth user role "},
-    {"Other", ""},
+} groups[] = {
+    {"keys", "Keys", " put get ls edit delete scan watch txn du "},
+    {"changes", "Past changes", " log history undo "},
+    {"config", "Configuration", " diff cp mv env push mirror mirrors "},
+    {"coordination", "Service discovery, locks and leases", " register lock locks elect lease "},
+    {"monitoring", "Monitoring", " health doctor status top clients dashboard "},
+    {"maintenance", "Maintenance", " ok-to-stop compact defrag "},
+    {"backup", "Backup and recovery", " snapshot backup recover "},
+    {"migration", "Export and import", " export import "},
+    {"membership", "Membership and placement", " members member transfer-leader leader reads "},
+    {"security", "Security", " invite whoami keygen cert revocations login auth user role "},
+    {"setup", "Setup", " context version completion help "},
 };
 
-#define SECTION_COUNT (sizeof sections / sizeof sections[0])
+#define GROUP_COUNT (sizeof groups / sizeof groups[0])
+
+/* What `phalanx help` lists. */
+#define EVERYDAY_WORDS \
+    " put get ls edit delete log undo diff cp mv env push mirror dashboard invite whoami "
 
 static void print_flags(const char *title, const struct cli_command *command, cli_flag_set shown) {
     for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;
@@ -56,44 +63,48 @@ static void print_command(const struct cli_command *command) {
         command, COMMON_FLAGS);
 }
 
-static size_t section_of(const struct cli_command *command) {
+static bool begins_with_one_of(const struct cli_command *command, const char *words) {
     char word[32];
-    size_t i = 0;
     snprintf(word, sizeof word, " %.*s ", (int)strcspn(command->name, " "), command->name);
-    while (i + 1 < SECTION_COUNT && strstr(sections[i].words, word) == NULL)
-        i++;
-    return i;
+    return strstr(words, word) != NULL;
 }
 
-/* `group`: only the commands that begin so; or NULL. */
-static void print_section(size_t section, const char *group) {
-    if (group == NULL)
-        printf("\n%s:\n", sections[section].title);
+static void print_commands(const char *words) {
     for (const struct cli_command *command = cli_commands; command->name != NULL; command++) {
-        if (section_of(command) != section ||
-            (group != NULL && strncmp(command->name, group, strlen(group)) != 0))
+        if (!begins_with_one_of(command, words))
             continue;
         int width = printf("  %s %s", command->name, command->arguments);
         printf("%*s  %s\n", width < 26 ? 26 - width : 0, "", command->summary);
     }
 }
 
-void cli_help_print(const char *const *words, size_t count) {
-    size_t named = 0;
-    const struct cli_command *command = cli_command_find(words, count, &named);
-    const char *word = count > 0 ? words[0] : NULL;
-    /* `backup` stands for a command, but its help is that of the group. */
-    if (command != NULL &&
-        (count > 1 || !cli_command_is_group(word) || !strcmp(command->name, word))) {
-        print_command(command);
-        return;
-    }
-    printf("phalanx COMMAND [arguments] [flags]: the command line of a Phalanx cluster\n%s",
-           word != NULL ? "\n" : "");
-    for (size_t i = 0; i < SECTION_COUNT; i++)
-        print_section(i, word);
-    if (word != NULL)
-        return;
+static void print_group(size_t group) {
+    printf("\n%s:\n", groups[group].title);
+    print_commands(groups[group].words);
+}
+
+/* GROUP_COUNT: no group has this name. */
+static size_t group_named(const char *name) {
+    size_t group = 0;
+    while (group < GROUP_COUNT && strcmp(groups[group].name, name) != 0)
+        group++;
+    return group;
+}
+
+const char *cli_help_topic(size_t index) {
+    return index < GROUP_COUNT ? groups[index].name : index == GROUP_COUNT ? "all" : NULL;
+}
+
+static void print_everyday(void) {
+    printf("\nEveryday commands, where X is a key or a folder:\n");
+    print_commands(EVERYDAY_WORDS);
+    printf("\n`phalanx help all` lists all commands, and `phalanx help GROUP` those of one group:");
+    for (size_t i = 0; i < GROUP_COUNT; i++)
+        printf("%s%s%s", i % 6 == 0 ? "\n    " : " ", groups[i].name,
+               i + 1 < GROUP_COUNT ? "," : "\n");
+}
+
+static void print_footer(void) {
     printf("\n`phalanx help COMMAND` lists the flags. Commands that call a server take -addr\n"
            "HOST:PORT[,...] (or PHALANX_ADDR; default 127.0.0.1:9000), -timeout, -o text|json,\n"
            "and -tls-cert, -tls-key, -tls-ca and -tls-name (or PHALANX_TLS_CERT and so on). Once\n"
@@ -105,16 +116,52 @@ void cli_help_print(const char *const *words, size_t count) {
            "out.\n");
 }
 
+/* `topic` is a group, all, or the first word of some commands. NULL: the everyday commands. */
+static void print_list(const char *topic) {
+    char word[32];
+    printf("phalanx COMMAND [arguments] [flags]: the command line of a Phalanx cluster\n");
+    if (topic == NULL) {
+        print_everyday();
+        print_footer();
+    } else if (strcmp(topic, "all") == 0) {
+        for (size_t i = 0; i < GROUP_COUNT; i++)
+            print_group(i);
+        print_footer();
+    } else if (group_named(topic) < GROUP_COUNT) {
+        print_group(group_named(topic));
+    } else {
+        snprintf(word, sizeof word, " %s ", topic);
+        putchar('\n');
+        print_commands(word);
+    }
+}
+
+static bool is_topic(const char *word) {
+    return strcmp(word, "all") == 0 || group_named(word) < GROUP_COUNT;
+}
+
+void cli_help_print(const char *const *words, size_t count) {
+    size_t named = 0;
+    const struct cli_command *command = cli_command_find(words, count, &named);
+    const char *word = count > 0 ? words[0] : NULL;
+    /* `backup` stands for a command, but its help is that of the group. */
+    if (command != NULL &&
+        (count > 1 || !cli_command_is_group(word) || !strcmp(command->name, word)))
+        print_command(command);
+    else
+        print_list(word);
+}
+
 enum cli_exit cli_run_help(const struct cli_invocation *invocation) {
     size_t named = 0;
     const char *const *words = invocation->arguments;
     size_t count = invocation->argument_count;
     (void)cli_command_find(words, count, &named); /* `named` stays 0 if there is none */
-    bool is_group = count == 1 && cli_command_is_group(words[0]);
+    bool is_group = count == 1 && (is_topic(words[0]) || cli_command_is_group(words[0]));
     if (count > 0 && named != count && !is_group) {
         const char *meant = cli_suggest_command(words, count);
-        return CLI_USAGE("help: %s: no such command; `phalanx help%s%s` %s", words[count - 1],
-                         meant == NULL ? "" : " ", meant == NULL ? "" : meant,
+        return CLI_USAGE("help: %s: no such command; `phalanx help %s` %s", words[count - 1],
+                         meant == NULL ? "all" : meant,
                          meant == NULL ? "lists them" : "may be what you look for");
     }
     cli_help_print(words, count);

@@ -69,8 +69,8 @@ def a_refused_export_fails_the_import_behind_it(story):
 @test
 def the_help_has_sections_examples_and_own_flags_first(story):
     sh = Shell("127.0.0.1:1")
-    listing = sh.ok("help").decode()
-    expect(re.findall(r"(?m)^(\w[\w ,]+):$", listing)[:2] == ["Keys", "Monitoring"], listing)
+    listing = sh.ok("help", "all").decode()
+    expect(re.findall(r"(?m)^(\w[\w ,]+):$", listing)[:2] == ["Keys", "Past changes"], listing)
     for command, arguments in re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+)?) (\S*)", listing):
         example = re.search(r"(?m)^Example: phalanx (.*)$", sh.ok("help", *command.split()).decode())[1]
         expect(example != command or arguments[:1] in ("", "["), command, "has no example")
@@ -78,6 +78,20 @@ def the_help_has_sections_examples_and_own_flags_first(story):
         expect(sh.ok(*words, "-help").startswith(f"phalanx {command}".encode()), example)
     text = sh.ok("help", "put").decode()
     expect(text.index("  -ttl") < text.index("  -addr"), text)
+
+
+@test
+def the_help_begins_short_and_its_groups_have_every_command(_story):
+    sh = Shell("127.0.0.1:1")
+
+    def commands(*topic):
+        return re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+)?) ", sh.ok("help", *topic).decode())
+
+    groups = re.findall(r"\w+", sh.ok("help").decode().split("of one group:")[1].split("\n\n")[0])
+    expect(len(commands()) <= 16 and {"put", "log", "invite"} <= set(commands()), commands())
+    expect([command for group in groups for command in commands(group)] == commands("all"), groups)
+    offered = {field.split("\t")[0] for field in sh.ok("__complete", "fish", "phalanx", "").decode().split("\0")[1:-1]}
+    expect({command.split()[0] for command in commands("all")} == offered, offered)
 
 
 @test

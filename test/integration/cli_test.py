@@ -29,7 +29,7 @@ COMMANDS = ("put", "get", "delete", "scan", "watch", "history", "txn", "lock", "
             "snapshot restore", "recover", "login", "auth enable", "auth disable", "auth status", "user add",
             "user password", "user delete", "user grant", "user revoke", "user list", "user show",
             "role add", "role delete", "role grant", "role revoke", "role list", "role show", "version",
-            "completion", "help")
+            "completion", "help", "log", "env", "invite", "whoami", "context save")
 
 
 def dead_address():
@@ -344,7 +344,7 @@ def tells_the_status(story):
 @test
 def helps_with_every_command(story):
     sh = Shell("127.0.0.1:1")
-    everything = sh.ok("help").decode()
+    everything = sh.ok("help", "all").decode()
     for command in COMMANDS:
         expect(f"  {command} " in everything, command)
         text = sh.ok("help", *command.split()).decode()
@@ -352,7 +352,7 @@ def helps_with_every_command(story):
         expect(max(map(len, text.splitlines())) <= 100, text)
         for flag in ("-help", "--help", "-h"):
             expect(sh.ok(*command.split(), flag).decode() == text, command, flag)
-    expect(sh.ok("-help").decode() == everything == sh.ok("--help").decode())
+    expect(sh.ok("-help") == sh.ok("help") == sh.ok("--help"))
     expect("snapshot restore" in sh.ok("help", "snapshot").decode())
 
 

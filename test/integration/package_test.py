@@ -78,7 +78,7 @@ def installs_below_any_prefix(story):
 def manual_pages_tell_every_command_and_setting(story):
     require_build()
     page = (BUILD / "manual/phalanx.1").read_text().replace("\\-", "-")
-    commands = re.findall(r"^  ([a-z-]+(?: [a-z-]+)?)", run(CLI, "help"), re.MULTILINE)
+    commands = re.findall(r"^  ([a-z-]+(?: [a-z-]+)?)", run(CLI, "help", "all"), re.MULTILINE)
     expect(len(commands) > 10, commands)
     for command in commands:
         expect(f'.SS "phalanx {command}' in page, command)

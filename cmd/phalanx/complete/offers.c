@@ -89,6 +89,13 @@ static void add_commands(struct cli_offers *offers, const char *const *words, si
     }
 }
 
+static void add_help_topics(struct cli_offers *offers, const char *const *words, size_t count) {
+    add_commands(offers, words, count);
+    for (size_t i = 0; count == 0 && cli_help_topic(i) != NULL; i++)
+        if (!cli_command_is_group(cli_help_topic(i)))
+            cli_offers_add(offers, bytes_of_text(cli_help_topic(i)), "");
+}
+
 static void add_flag(struct cli_offers *offers, const struct cli_option *option) {
     char word[64];
     (void)snprintf(word, sizeof word, "%s%s", offers->typed[1] == '-' ? "--" : "-",
@@ -172,7 +179,7 @@ static void add_arguments(struct cli_offers *offers, struct line *line) {
     if (offers->wants_files || name.len == 0)
         return;
     if (command->run == cli_run_help)
-        add_commands(offers, line->arguments + 1, position);
+        add_help_topics(offers, line->arguments + 1, position);
     else if (command->choices != NULL)
         add_choices(offers, bytes_of_text(command->choices), ' ');
     else if (islower(name.data[0]))
