@@ -138,6 +138,7 @@ static enum status log_in(struct server *s, const struct debug_client *client,
 
 static enum status ask_as_user(struct server *s, const struct debug_client *client,
                                struct bytes prefix, struct question *question) {
+    question->request.omits_long_keys = true; /* the pages name a key in their URLs */
     enum status status = ask(s, question);
     if (question->problem >= KV_PROBLEM_NO_LOGIN &&
         question->problem <= KV_PROBLEM_PERMISSION_DENIED)

@@ -149,7 +149,7 @@ static bool is_valid_list(struct kv_machine *m, const struct kv_request *request
 
 /* A scan has few items, but encoding them as a message can take much memory. */
 static enum status reserve_scan(const struct kv_output *output, const struct kv_response *scan) {
-    size_t bytes = 0;
+    size_t bytes = 2 * scan->next.len;
     for (size_t i = 0; i < scan->item_count; i++)
         bytes += 2 * (sizeof scan->items[i] + scan->items[i].key.len + scan->items[i].value.len);
     for (size_t i = 0; i < scan->folder_count; i++)

@@ -277,7 +277,7 @@ enum kv_operation {
     KV_SETTING,          /* set the cluster's setting `key` to `value` */
     /* Reads: */
     KV_GET,
-    KV_SCAN, /* without keys longer than KEY_BYTES_MAX */
+    KV_SCAN,
     KV_RANGE,
     KV_READ_TXN,    /* a transaction without writes */
     KV_LEASE_RENEW, /* only the leader answers these two, as it alone knows when a lease ends */
@@ -309,6 +309,7 @@ struct kv_request {
     struct bytes prefix;    /* scan: only keys that begin with it */
     struct bytes delimiter; /* scan: ends the name of a folder (see kv.proto); empty: no folders */
     bool is_keys_only;      /* scan: items have no values, and the response has their sizes */
+    bool omits_long_keys;   /* scan: those beyond KEY_BYTES_MAX; for the dashboard only */
     struct kv_range range;  /* range */
     size_t page_bytes;      /* range in key order: may end early after this much; 0: never */
     bool skips_count;       /* range: its count is not needed */

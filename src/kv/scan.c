@@ -101,7 +101,8 @@ static enum status add_folder(struct scan *scan, struct bytes name) {
     return STATUS_STALE;
 }
 
-/* The key up to the first delimiter after the prefix, inclusive. Empty: there is none. */
+/* The key up to the first delimiter after the prefix, inclusive. Empty: there is none. A folder's
+ * name must be valid as a prefix, so a delimiter beyond KEY_BYTES_MAX does not count. */
 static struct bytes folder_of(const struct kv_request *request, struct bytes key) {
     struct bytes delimiter = request->delimiter;
     size_t skipped = request->prefix.len;
@@ -117,8 +118,8 @@ static enum status visit(void *context, const struct kv_item *item) {
     struct bytes folder = folder_of(scan->request, item->key);
     if (folder.len > 0)
         return add_folder(scan, folder);
-    if (item->key.len > KEY_BYTES_MAX)
-        return STATUS_OK; /* phalanx.v1 has no such keys, and its clients no space for them */
+    if (item->key.len > KEY_BYTES_MAX && scan->request->omits_long_keys)
+        return STATUS_OK;
     return add_item(scan, item);
 }
 

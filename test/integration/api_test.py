@@ -369,7 +369,6 @@ def refuses_bad_input_by_field_and_limit(story):
                   of=lambda: client.scan("b", "a", stale=stale))
             fails(CODE.INVALID_ARGUMENT, True, "limit", "negative",
                   of=lambda: client.scan(limit=-1, stale=stale))
-        fails(CODE.INVALID_ARGUMENT, True, "start", "480 bytes", of=lambda: client.scan(long_key))
         fails(CODE.INVALID_ARGUMENT, True, "end", "480 bytes",
               of=lambda: client.scan("a", long_key))
         for write in (client.put, client.delete):

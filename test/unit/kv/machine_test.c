@@ -633,8 +633,7 @@ static void a_scan_walks_keys_of_the_greatest_length_in_any_layer(void **state) 
     assert_int_equal(response.item_count, 5);
 }
 
-/* Clients that page through the keys, and the key browser, have space for 480 bytes. */
-static void a_scan_leaves_out_longer_keys(void **state) {
+static void a_scan_leaves_out_longer_keys_only_on_request(void **state) {
     struct applier *r = *state;
     uint8_t key[KEY_BYTES_MAX + 1];
     memset(key, 'k', sizeof key);
@@ -645,6 +644,10 @@ static void a_scan_leaves_out_longer_keys(void **state) {
     }
     applier_put(r, "l", "v");
     struct kv_response response = applier_scan(r, "", "", 0);
+    assert_int_equal(response.item_count, 4);
+    assert_true(bytes_equal(response.items[2].key, bytes_of(key, sizeof key)));
+    const struct kv_request scan = {.operation = KV_SCAN, .omits_long_keys = true};
+    kv_machine_read(r->machine, &scan, &response);
     assert_int_equal(response.item_count, 3);
     assert_int_equal(response.items[1].key.len, KEY_BYTES_MAX);
     assert_true(bytes_equal(response.items[2].key, bytes_of_text("l")));
@@ -957,7 +960,7 @@ int main(void) {
         TEST(a_scan_answers_a_mebibyte_at_most_but_one_item_always),
         TEST(a_scan_answers_16384_items_at_most),
         TEST(a_scan_walks_keys_of_the_greatest_length_in_any_layer),
-        TEST(a_scan_leaves_out_longer_keys),
+        TEST(a_scan_leaves_out_longer_keys_only_on_request),
         TEST(a_damaged_record_is_never_answered),
         TEST(a_damaged_record_is_not_built_upon),
         TEST(a_base_that_cannot_be_read_is_said_so),

@@ -1,5 +1,6 @@
 /* Scans with a prefix, a delimiter or without values. machine_test.c has those of plain ranges. */
 #include "base/prefix.h"
+#include "kv/load.h"
 #include "support/arrays.h"
 #include "support/assertions.h"
 #include "support/chance.h"
@@ -8,6 +9,8 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+
+#define LONG_KEY_BYTES (KEY_BYTES_MAX + 2)
 
 #define SLASH .delimiter = bytes_of_text("/")
 #define PREFIX(text) .prefix = bytes_of_text(text)
@@ -32,7 +35,7 @@ struct names {
 };
 
 static void add_name(struct names *names, struct bytes name, bool is_folder) {
-    char text[KEY_BYTES_MAX + 4];
+    char text[LONG_KEY_BYTES + 4];
     (void)snprintf(text, sizeof text, is_folder ? "[%.*s] " : "%.*s ", (int)name.len, name.data);
     array_append(names->text, text);
 }
@@ -53,7 +56,7 @@ static void add_page(struct names *names, const struct kv_response *page) {
 /* All pages, as text that is valid until the next call. */
 static const char *list(struct applier *r, struct kv_request request) {
     static struct names names;
-    uint8_t start[KEY_BYTES_MAX];
+    uint8_t start[LONG_KEY_BYTES];
     names.text[0] = '\0';
     for (;;) {
         const struct kv_response page = read_page(r, request);
@@ -124,16 +127,20 @@ static void the_last_possible_folder_ends_the_scan(void **state) {
     assert_string_equal(list(r, SCAN(.delimiter = bytes_of_text("\xff"))), "a [\xff] ");
 }
 
-static void a_long_key_shows_only_as_its_folder(void **state) {
+static void a_long_key_is_listed_unless_it_is_in_a_folder_with_a_short_name(void **state) {
     struct applier *r = *state;
-    char inside[KEY_BYTES_MAX + 3] = {0};
-    char beyond[KEY_BYTES_MAX + 3] = {0};
-    memset(inside, 'i', KEY_BYTES_MAX + 2);
-    memset(beyond, 'b', KEY_BYTES_MAX + 2);
-    inside[1] = beyond[KEY_BYTES_MAX] = '/';
-    const struct kv_op puts[] = {a_put(inside, ""), a_put(beyond, "")};
+    char keys[3][LONG_KEY_BYTES + 1] = {0};
+    char expected[sizeof keys];
+    memset(keys[0], 'b', LONG_KEY_BYTES);
+    memset(keys[1], 'b', LONG_KEY_BYTES);
+    memset(keys[2], 'i', LONG_KEY_BYTES);
+    keys[0][KEY_BYTES_MAX] = keys[2][1] = '/';
+    const struct kv_op puts[] = {a_put("a", ""), a_put(keys[0], ""), a_put(keys[1], ""),
+                                 a_put(keys[2], "")};
     assert_ok(applier_txn(r, &(struct kv_txn){SUCCESS(puts)}).status);
-    assert_string_equal(list(r, SCAN(SLASH)), "[i/] ");
+    (void)snprintf(expected, sizeof expected, "a %s %s [i/] ", keys[0], keys[1]);
+    for (int64_t limit = 0; limit < 3; limit++)
+        assert_string_equal(list(r, SCAN(SLASH, .limit = limit)), expected);
 }
 
 static uint64_t work_of_listing(struct applier *r, int keys_per_folder) {
@@ -234,6 +241,17 @@ static void without_a_delimiter_all_of_the_range_must_be_readable(void **state) 
     assert_string_equal(list(r, SCAN(AS("app"), PREFIX("t/a/"))), "t/a/1 ");
 }
 
+/* A converted etcd can have this permission, although no API grants it. */
+static void a_permission_for_the_empty_key_shows_no_other_key(void **state) {
+    struct applier *r = *state;
+    struct kv_permission permissions[] = {{KV_READ, span_of("", "")},
+                                          {KV_READ, span_of("t/a/", "t/a0")}};
+    PUT_ALL(r, "secret", "t/a/1", "t/b/1");
+    permit(r, NULL, 0);
+    assert_ok(kv_load_role(r->machine, bytes_of_text("app"), permissions, 2));
+    assert_string_equal(list(r, SCAN(AS("app"), .is_keys_only = true)), "t/a/1 ");
+}
+
 /* ---- Random stores --------------------------------------------------------------------------- */
 
 #define KEYS 60
@@ -320,7 +338,7 @@ int main(void) {
         TEST(lists_one_level),
         TEST(a_folder_ends_with_its_last_key),
         TEST(the_last_possible_folder_ends_the_scan),
-        TEST(a_long_key_shows_only_as_its_folder),
+        TEST(a_long_key_is_listed_unless_it_is_in_a_folder_with_a_short_name),
         TEST(the_work_does_not_grow_with_the_keys_below),
         TEST(a_pin_lists_the_folders_of_its_moment),
         TEST(omitted_values_leave_their_sizes_and_take_no_space),
@@ -328,6 +346,7 @@ int main(void) {
         TEST(a_user_sees_only_what_it_may_read),
         TEST(a_folder_with_nothing_readable_is_refused),
         TEST(without_a_delimiter_all_of_the_range_must_be_readable),
+        TEST(a_permission_for_the_empty_key_shows_no_other_key),
         cmocka_unit_test(pages_add_up_to_what_a_look_at_every_key_gives),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
