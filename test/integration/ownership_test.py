@@ -92,6 +92,25 @@ def replaced_files_keep_their_owner_and_attributes(story):
 
 
 @test
+def a_certificate_is_not_replaced_by_one_that_its_owner_cannot_read(story):
+    out, key = story.directory / "out", succeed(story, "keygen").strip()
+
+    def issue_without_chown():
+        return subprocess.run([require("setpriv"), "--bounding-set=-chown", CLI, "cert", "shop", "-dir", out],
+                              env={**os.environ, "PHALANX_CLUSTER_KEY": key}, capture_output=True, text=True,
+                              check=False)
+
+    succeed(story, "cert", "shop", "-dir", out, PHALANX_CLUSTER_KEY=key)
+    give_to_service(out)
+    before = {path: path.read_bytes() for path in out.iterdir()}
+    done = issue_without_chown()
+    expect(done.returncode == 1 and "shop.key would lose its owner" in done.stderr, done)
+    expect({path: path.read_bytes() for path in out.iterdir()} == before)
+    os.chown(out / "shop.key", 0, GROUP)  # that group cannot read the file anyway
+    expect(issue_without_chown().returncode == 0)
+
+
+@test
 def a_recovery_keeps_the_rights_of_the_stores(story):
     data = stopped_service(story)
     set_acl("-R", "-m", f"u:{READER}:rX,g::-", data)

@@ -167,22 +167,31 @@ void cli_tls_close(struct rpc_credentials *credentials) {
     rpc_credentials_free(credentials);
 }
 
-/* A misspelled variable must not send a password in plaintext unnoticed. */
-static void warn_of_near_misses(void) {
-    static const char *const prefixes[] = {"PHALANX_TLS", "PHALANX_CA", "PHALANX_CERT",
+/* A misspelled variable must not send a password or a token in plaintext. False: it would. */
+static bool check_near_misses(const struct cli_flags *flags) {
+    static const char *const prefixes[] = {"PHALANX_TLS",         "PHALANX_CA=",
+                                           "PHALANX_CA_",         "PHALANX_CACERT",
+                                           "PHALANX_CAFILE",      "PHALANX_CERT",
                                            "PHALANX_CLUSTER_KEY", "PHALANX_CLUSTERKEY"};
+    bool has_secret = flags->user[0] != '\0' || flags->token[0] != '\0', is_safe = true;
     for (char **entry = environ; *entry; entry++) {
         size_t len = strcspn(*entry, "=");
         const char *value = *entry + len + ((*entry)[len] == '=');
         bool is_set = value[strspn(value, " \t\r\n")] != '\0';
         bool is_known = strncmp(*entry, "PHALANX_CLUSTER_KEY=", len + 1) == 0 ||
                         strncmp(*entry, "PHALANX_CLUSTER_KEY_FILE=", len + 1) == 0;
-        for (size_t i = 0; is_set && !is_known && i < sizeof prefixes / sizeof prefixes[0]; i++)
-            if (strncmp(*entry, prefixes[i], strlen(prefixes[i])) == 0)
-                cli_error("warning: %.*s is ignored, and the connection has no TLS; `phalanx help` "
-                          "lists the variables",
-                          (int)len, *entry);
+        for (size_t i = 0; is_set && !is_known && i < sizeof prefixes / sizeof prefixes[0]; i++) {
+            if (strncmp(*entry, prefixes[i], strlen(prefixes[i])) != 0)
+                continue;
+            cli_error(has_secret ? "%.*s is unknown, and the login would be sent without TLS; "
+                                   "correct or unset it. `phalanx help` lists the variables"
+                                 : "warning: %.*s is ignored, and the connection has no TLS; "
+                                   "`phalanx help` lists the variables",
+                      (int)len, *entry);
+            is_safe = !has_secret;
+        }
     }
+    return is_safe;
 }
 
 bool cli_tls_has_flags(const struct cli_flags *flags) {
@@ -206,7 +215,5 @@ bool cli_tls_open(const struct cli_flags *flags, bool uses_cluster_key,
         return open_as_root(keys, &key, ret_credentials);
     if (has_https)
         return open_by_flags(flags, has_https, ret_credentials);
-    if (uses_cluster_key)
-        warn_of_near_misses();
-    return true;
+    return !uses_cluster_key || check_near_misses(flags);
 }

@@ -79,22 +79,30 @@ static bool find_paths(struct file *files, const char *directory) {
     return true;
 }
 
+/* The application that reads the old file must be able to read its replacement. */
+static bool keeps_readers(const char *path, int fd) {
+    struct stat old, now;
+    if (stat(path, &old) != 0 || fstat(fd, &now) != 0 || (now.st_mode & S_IROTH) ||
+        (now.st_uid == old.st_uid && (now.st_gid == old.st_gid || !(now.st_mode & S_IRGRP))))
+        return true;
+    cli_error("%s would lose its owner %u:%u, who could then not read it: run this as that user or "
+              "as root, or choose another -dir",
+              path, old.st_uid, old.st_gid);
+    errno = EPERM;
+    return false;
+}
+
 /* False: errno says why. */
 static bool write_temporary(struct file *file) {
-    struct stat old, now;
     snprintf(file->temporary, sizeof file->temporary, "%s.XXXXXX", file->path);
     int fd = mkstemp(file->temporary);
     if (fd < 0) {
         file->temporary[0] = '\0';
         return false;
     }
-    bool is_written = fchmod(fd, file->mode) == 0 &&
-                      file_attributes_keep(fd, AT_FDCWD, file->path) &&
-                      dprintf(fd, "%s", file->text) > 0 && fsync(fd) == 0;
-    if (is_written && stat(file->path, &old) == 0 && fstat(fd, &now) == 0 &&
-        (now.st_uid != old.st_uid || now.st_gid != old.st_gid) && !(now.st_mode & S_IROTH))
-        cli_error("warning: %s cannot keep its owner %u:%u: check that the application can read it",
-                  file->path, old.st_uid, old.st_gid);
+    bool is_written =
+        fchmod(fd, file->mode) == 0 && file_attributes_keep(fd, AT_FDCWD, file->path) &&
+        keeps_readers(file->path, fd) && dprintf(fd, "%s", file->text) > 0 && fsync(fd) == 0;
     return close(fd) == 0 && is_written;
 }
 
