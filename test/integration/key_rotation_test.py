@@ -290,7 +290,10 @@ def revoking_needs_root_and_a_client_certificate(story):
     listed = map(json.loads, ask(story, node, OLD, "revocations", "-o", "json").out.splitlines())
     expect([(one["user"], "serial" in one) for one in listed] == [("shop", True), ("shpo", False), ("shop", False)])
     bare = Background(story, node.address, "cert", "list", PHALANX_CLUSTER_KEY=OLD)
-    expect(bare.wait(60) == 0 and (story.directory / "list.pem").exists() and "phalanx revocations" in bare.output())
+    expect(bare.wait(60) == 2 and "phalanx revocations" in bare.output())
+    expect(not (story.directory / "list.pem").exists())
+    meant = Background(story, node.address, "cert", "list", "-dir", ".", PHALANX_CLUSTER_KEY=OLD)
+    expect(meant.wait(60) == 0 and (story.directory / "list.pem").exists())
 
 
 @test

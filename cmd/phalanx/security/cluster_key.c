@@ -1,10 +1,8 @@
 /* keygen and cert, which need no server. */
-#include "os/clock.h"
 #include "os/file_attributes.h"
-#include "phalanx/client/tls.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
-#include "phalanx/shared/host.h"
+#include "phalanx/security/issuing.h"
 #include "pki/pem.h"
 #include "pki/pki.h"
 
@@ -17,22 +15,10 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Ten years. Nothing renews a client's certificate, and a leaked one can be revoked. */
-#define TTL_S_DEFAULT ((uint64_t)3650 * 86400)
-
-/* `keygen > FILE` gets the umask. Restrict the file only if it is empty, and so not yet in use. */
-static void protect_output(void) {
-    struct stat info;
-    if (fstat(STDOUT_FILENO, &info) != 0 || !S_ISREG(info.st_mode) || !(info.st_mode & S_IROTH))
-        return;
-    if (info.st_size > 0 || fchmod(STDOUT_FILENO, 0600) != 0)
-        cli_error("warning: every user can read the output file: restrict it with chmod 600");
-}
-
 enum cli_exit cli_run_keygen(const struct cli_invocation *invocation) {
     char key[CLUSTER_KEY_TEXT_BYTES];
     (void)invocation;
-    protect_output();
+    cli_protect_output();
     cluster_key_generate(key);
     puts(key);
     return CLI_EXIT_OK;
@@ -140,17 +126,6 @@ static void print_files(const struct file *files, uint64_t expires_at_s, bool is
     cli_json_end(&json);
 }
 
-static bool read_key(struct cluster_key *ret_key) {
-    char text[CLI_KEYS_BYTES_MAX];
-    cli_host_use_cluster_key();
-    if (!cli_cluster_key_read(text))
-        return false;
-    if (cluster_key_parse(text, ret_key) == STATUS_OK)
-        return true;
-    cli_error("PHALANX_CLUSTER_KEY or PHALANX_CLUSTER_KEY_FILE must hold the nodes' CLUSTER_KEY");
-    return false;
-}
-
 /* The name is used in NAME.pem and NAME.key, so it must not collide with ca.pem. */
 static bool is_file_name(const char *name) {
     return strchr(name, '/') == NULL && strcasecmp(name, "ca") != 0;
@@ -159,16 +134,15 @@ static bool is_file_name(const char *name) {
 enum cli_exit cli_run_cert(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     const char *name = invocation->arguments[0];
-    bool has_ttl = flags->given & CLI_FLAG_BIT(CLI_FLAG_TTL);
-    uint64_t expires_at_s =
-        clock_unix_ms() / 1000 + (has_ttl ? (uint64_t)flags->ttl_s : TTL_S_DEFAULT);
+    uint64_t expires_at_s = cli_certificate_expiry_s(flags);
     struct cluster_key key;
     struct pki_identity issued;
-    if (strcmp(name, "list") == 0 || strcmp(name, "ls") == 0)
-        cli_error("cert: \"%s\" is taken as the user of a new certificate. `phalanx revocations` "
-                  "lists the revoked certificates, and `phalanx clients` those in use",
-                  name);
-    if (!read_key(&key))
+    bool has_directory = flags->given & CLI_FLAG_BIT(CLI_FLAG_DIR);
+    if (!has_directory && (strcmp(name, "list") == 0 || strcmp(name, "ls") == 0))
+        return CLI_USAGE("cert: `phalanx revocations` lists the revoked certificates, and `phalanx "
+                         "clients` those in use; to issue one for a user named %s, add -dir DIR",
+                         name);
+    if (!cli_signing_key_read(&key))
         return CLI_EXIT_USAGE;
     if (!is_file_name(name) ||
         cluster_key_issue_client(&key, name, expires_at_s, &issued) != STATUS_OK)
