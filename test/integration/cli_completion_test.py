@@ -6,8 +6,10 @@ import subprocess
 import time
 
 from support import expect, folders, main, test
+from support.keyed import OLD, launch
+from support.links import Links
 from support.shell import Shell
-from support.story import CLI, is_soon, require
+from support.story import CLI, is_soon, require, wait_until
 from support.terminal import Terminal, environment_of
 
 # Each shell's `phalanx` becomes a function that records its arguments. Completion asks the real program.
@@ -121,6 +123,17 @@ def offers_what_fits_the_place(story):
 
 
 @test
+def offers_keys_of_a_distant_server_with_tls(story):
+    server = launch(story.server(CLUSTER_KEY=OLD))
+    folders.fill(folders.User(server.address, PHALANX_CLUSTER_KEY=OLD), [b"far"])
+    links = Links()
+    story.at_end(links.end)
+    address = f"127.0.0.1:{links.lead_to('server', server.address.split(':')[1], source='client')}"
+    links.slow(["client"], ["server"], 270)  # the proxy does not delay the TCP handshake, so this stands for 200 ms
+    wait_until(lambda: offers(story, "get ", PHALANX_ADDR=address, PHALANX_CLUSTER_KEY=OLD) == ["far"], 20, "the key")
+
+
+@test
 def never_prompts_and_gives_up_in_time(story):
     sh = Shell(story.server().start().address)
     folders.fill(sh, [b"teams/shop/a", b"teams/bank/a"])
@@ -134,7 +147,7 @@ def never_prompts_and_gives_up_in_time(story):
         for flags in ("-context asks", f"-addr {sh.address} -user shop", f"-addr {sh.address}", "-context missing",
                       f"-addr 127.0.0.1:{silent.getsockname()[1]} -timeout 1m"):
             began = time.monotonic()
-            expect(offers(story, f"get {flags} ") == [] and is_soon(time.monotonic() - began, 1), flags)
+            expect(offers(story, f"get {flags} ") == [] and is_soon(time.monotonic() - began, 2), flags)
 
 
 if __name__ == "__main__":

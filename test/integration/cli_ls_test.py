@@ -3,8 +3,9 @@
 
 from support import expect, folders, main, test
 from support.keyed import OLD, launch
+from support.metered_link import MeteredLink
 from support.relay import Relay
-from support.shell import Shell
+from support.shell import ERROR, Shell
 from support.story import CLI
 from support.terminal import Terminal
 
@@ -43,6 +44,39 @@ def lists_many_pages_and_leases(story):
     items = sh.json("ls", "-l", "many")["items"]
     expect({item["key"]: round(item["ttl"], -3) for item in items if "ttl" in item} == ttls)
     expect(all(item["folder"] or item["origin"] for item in items))
+
+
+@test
+def lists_keys_that_are_too_long_for_a_native_put(story):
+    server = story.server(DEBUG_KEYS="on").start()
+    sh = Shell(server.address)
+    keys = [b"d/%04d" % number + b"k" * 1100 for number in range(1100)] + [b"d/" + b"z" * 500 + b"/x", b"e"]
+    folders.fill(sh, keys)
+    expect(folders.listed(sh, b"d") == keys[:-1] and folders.listed(sh, b"", "-R") == keys)
+    expect(folders.listed(sh, keys[0]) == keys[:1] and sh.ok("ls", "-l", "d").split()[5::6] == keys[:-1])
+    for flags in (), ("-keys-only",), ("-time", "0s ago"), ("-consistency", "stale"):
+        expect([line.split(b"\t")[0] for line in sh.ok("scan", *flags).splitlines()] == keys, flags)
+    expect([item.key for item in server.client().scan_all()] == keys)
+    for page in "keys?prefix=", "data?view=tree&prefix=d/", "data?view=search&text=k", "data?view=values&prefix=":
+        status, body = server.http(f"/debug/{page}")[:2]
+        expect(status == 200 and "kkk" not in str(body), page, status)
+
+
+@test
+def a_scan_of_only_keys_reads_no_values_and_hides_no_keys(story):
+    server = story.server().start()
+    keys = [b"teams/shop/%02d" % number for number in range(20)]
+    folders.fill(Shell(server.address), keys, b"v" * 50_000)
+    link = MeteredLink(server.address)
+    story.at_end(link.end)
+    sh = Shell(link.address)
+    expect(sh.ok("scan", "-keys-only").split() == keys and link.bytes < 10_000, link.bytes)
+    for limit in 1, 4, 5, 19, 20, 21:
+        for flags in (), ("-keys-only",):
+            page = sh.json("scan", "-limit", str(limit), *flags)
+            expect((len(page["items"]), page["more"]) == (min(limit, 20), limit < 20), limit, flags)
+    folders.enable_users(sh)
+    sh.fails(ERROR, "scan", "-keys-only", "-user", "shop:s", says=["read permission for all keys"])
 
 
 @test

@@ -21,19 +21,47 @@ void cli_pager_init(struct cli_pager *pager, struct cli_caller *caller, const ch
     };
 }
 
+void cli_pager_init_scan(struct cli_pager *pager, struct cli_caller *caller, const char *command,
+                         const struct kv_request *scan) {
+    CHECK(scan->operation == KV_SCAN);
+    *pager = (struct cli_pager){.caller = caller, .command = command, .request = *scan};
+}
+
 void cli_pager_close(struct cli_pager *pager) {
     free(pager->start);
 }
 
-/* The key after the last one, which lies in an answer that goes. */
-static void continue_after(struct cli_pager *pager, struct bytes last) {
-    uint8_t *start = malloc(last.len + 1);
+/* Copies a key out of a response that is about to be replaced. A zero byte follows the copy. */
+static const uint8_t *keep_start(struct cli_pager *pager, struct bytes key) {
+    uint8_t *start = calloc(1, key.len + 1);
     CHECK(start != NULL);
-    memcpy(start, last.data, last.len);
-    start[last.len] = 0;
+    memcpy(start, key.data, key.len);
     free(pager->start);
     pager->start = start;
-    pager->request.range.span.key = bytes_of(start, last.len + 1);
+    return start;
+}
+
+static void continue_after(struct cli_pager *pager, struct bytes last) {
+    pager->request.range.span.key = bytes_of(keep_start(pager, last), last.len + 1);
+}
+
+void cli_pager_skip_to(struct cli_pager *pager, struct bytes key) {
+    CHECK(pager->request.operation == KV_SCAN);
+    pager->is_at_end |= key.len == 0;
+    if (bytes_compare(key, pager->request.key) > 0)
+        pager->request.key = bytes_of(keep_start(pager, key), key.len);
+}
+
+/* The server bounds these pages by itself. */
+static enum cli_exit read_scan_page(struct cli_pager *pager) {
+    struct kv_response *page = &pager->page;
+    enum cli_exit end = cli_caller_kv(pager->caller, pager->command, &pager->request, page);
+    if (end != CLI_EXIT_OK)
+        return end;
+    page->result = (struct kv_result){.items = page->items, .item_count = page->item_count};
+    pager->taken = 0;
+    cli_pager_skip_to(pager, page->next);
+    return CLI_EXIT_OK;
 }
 
 static void fit_bounds(struct cli_pager *pager, const struct kv_result *page) {
@@ -72,6 +100,8 @@ enum cli_exit cli_pager_read(struct cli_pager *pager) {
     struct kv_range *range = &pager->request.range;
     const struct kv_result *page = &pager->page.result;
     CHECK(!pager->is_at_end);
+    if (pager->request.operation == KV_SCAN)
+        return read_scan_page(pager);
     bool is_first = pager->start == NULL;
     enum cli_exit end = is_first ? request_page(pager) : request_page_or_less(pager);
     if (end != CLI_EXIT_OK)

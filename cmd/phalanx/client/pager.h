@@ -19,10 +19,17 @@ struct cli_pager {
  * page. Borrows the span, and the caller: its next answer replaces the page. */
 void cli_pager_init(struct cli_pager *pager, struct cli_caller *caller, const char *command,
                     const struct kv_span *span, int64_t revision);
+/* The same for a KV_SCAN, which can list folders, but reads each page at the newest revision. Its
+ * items are in `page.result` too. */
+void cli_pager_init_scan(struct cli_pager *pager, struct cli_caller *caller, const char *command,
+                         const struct kv_request *scan);
 void cli_pager_close(struct cli_pager *pager);
 
 /* Read the next page; there is one unless the pager is at its end. As cli_caller_etcd(). */
 enum cli_exit cli_pager_read(struct cli_pager *pager);
+
+/* A scan leaves out the keys before this one, and never moves back. Empty: all further keys. */
+void cli_pager_skip_to(struct cli_pager *pager, struct bytes key);
 
 /* The next item, borrowed until the next call; NULL: there is none. */
 enum cli_exit cli_pager_next(struct cli_pager *pager, const struct kv_item **ret_item);

@@ -5,11 +5,7 @@
 #include "phalanx/output/output.h"
 
 #include <signal.h>
-#include <sys/time.h>
 #include <unistd.h>
-
-/* Leaves some of the second for the start of the process. */
-#define GIVE_UP_US 800000
 
 /* bash's COMP_TYPE when it only lists the offers: a question mark. */
 #define BASH_LISTS "63"
@@ -23,9 +19,9 @@ static void give_up(int number) {
  * printed before it is stopped, because the shell would take a part of the offers for all. */
 static void collect_in_time(const char *const *words, size_t count, struct cli_offers *offers) {
     (void)signal(SIGALRM, give_up);
-    CHECK(setitimer(ITIMER_REAL, &(struct itimerval){.it_value.tv_usec = GIVE_UP_US}, NULL) == 0);
+    (void)alarm(CLI_COMPLETE_S_MAX);
     cli_offers_collect(offers, words, count);
-    CHECK(setitimer(ITIMER_REAL, &(struct itimerval){0}, NULL) == 0);
+    (void)alarm(0);
 }
 
 static const char *kind_of(const struct cli_offers *offers) {

@@ -10,7 +10,7 @@
  * For the others, each field ends with a zero byte: zsh gets a word and its label for each offer,
  * and fish a word that may have a tab and a description.
  *
- * It never prompts, prints no errors, and gives up without output within a second. */
+ * It never prompts, prints no errors, and gives up without output after CLI_COMPLETE_S_MAX. */
 #ifndef PHALANX_CLI_COMPLETE_H
 #define PHALANX_CLI_COMPLETE_H
 
@@ -19,6 +19,10 @@
 #include <stddef.h>
 
 #define CLI_COMPLETE_WORD "__complete"
+
+/* TCP, TLS, a login and the request take up to six round trips, and a server may be on another
+ * continent. */
+#define CLI_COMPLETE_S_MAX 2
 
 /* `words` follow CLI_COMPLETE_WORD. */
 enum cli_exit cli_complete(size_t count, const char *const *words);

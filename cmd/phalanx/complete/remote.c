@@ -1,13 +1,11 @@
 #include "phalanx/complete/remote.h"
 
 #include "phalanx/client/listing.h"
+#include "phalanx/complete/complete.h"
 #include "phalanx/shared/context.h"
 
 /* Nobody reads more, and shells become slow. */
 #define KEYS_MAX 1000
-
-/* The pool dials the next address after a fifth of this. */
-#define TIMEOUT_MS 750
 
 struct search {
     struct cli_offers *offers;
@@ -16,7 +14,7 @@ struct search {
 };
 
 static void ask(struct cli_flags *flags, cli_body *body, struct search *search) {
-    flags->timeout_ms = TIMEOUT_MS;
+    flags->timeout_ms = (uint64_t)CLI_COMPLETE_S_MAX * 1000;
     if (!cli_context_apply(flags))
         return;
     bool needs_password = flags->user[0] != '\0' && strchr(flags->user, ':') == NULL;
@@ -30,20 +28,20 @@ static void skip_similar_keys(const struct cli_offers *offers, struct cli_listin
     const struct bytes shared = cli_offers_shared(offers);
     cli_listing_skip(listing,
                      bytes_of(shared.data + offers->flag_len, shared.len - offers->flag_len));
-    listing->page_entries_max = 1;
+    listing->pager.request.limit = 1;
 }
 
 /* A stale read needs no quorum, and no round trip to a distant leader. */
 static enum cli_exit list_keys(void *context, struct cli_caller *caller) {
     const struct search *search = context;
     struct cli_offers *offers = search->offers;
-    struct cli_listing listing = {.caller = caller,
-                                  .command = "completion",
-                                  .prefix = bytes_of_text(offers->typed + offers->flag_len),
-                                  .is_stale = true,
-                                  .page_entries_max = KEYS_MAX};
+    struct cli_listing listing;
+    cli_listing_init(&listing, caller, "completion",
+                     bytes_of_text(offers->typed + offers->flag_len), false);
+    listing.pager.request.is_stale = true;
+    listing.pager.request.limit = KEYS_MAX;
     enum cli_exit end = CLI_EXIT_OK;
-    while (end == CLI_EXIT_OK && !listing.is_at_end) {
+    while (end == CLI_EXIT_OK && !listing.pager.is_at_end) {
         end = cli_listing_read(&listing);
         for (size_t i = 0; i < listing.count; i++)
             if (search->allows_dash || listing.entries[i].item.key.data[0] != '-')

@@ -245,25 +245,17 @@ static enum cli_exit get_old(void *context, struct cli_caller *caller) {
 /* A folder's name alone is outside the prefix that a user with only this folder may read, so this
  * also follows a denial. */
 static void suggest_ls(const struct cli_flags *flags, struct cli_caller *caller, struct bytes key) {
-    uint8_t folder[KEY_BYTES_MAX];
-    if (!cli_shows_hints(flags) || key.len >= sizeof folder)
+    uint8_t memory[KEY_BYTES_MAX];
+    struct bytes folder = {0};
+    if (!cli_shows_hints(flags) ||
+        cli_listing_find_folder(caller, "get", key, flags->is_stale, memory, &folder) !=
+            CLI_EXIT_OK ||
+        folder.len == 0)
         return;
-    memcpy(folder, key.data, key.len);
-    folder[key.len] = '/';
-    struct cli_listing listing = {
-        .caller = caller,
-        .command = "get",
-        .prefix = bytes_of(folder, key.len + (key.data[key.len - 1] != '/')),
-        .is_stale = flags->is_stale,
-        .page_entries_max = 1,
-    };
-    if (cli_listing_read(&listing) == CLI_EXIT_OK && listing.count > 0) {
-        (void)fputs("this is a folder; to list it: ", stderr);
-        cli_print_key_command(stderr, "ls", listing.prefix);
-        cli_print_connection_flags(stderr, flags);
-        (void)fputc('\n', stderr);
-    }
-    cli_listing_close(&listing);
+    (void)fputs("this is a folder; to list it: ", stderr);
+    cli_print_key_command(stderr, "ls", folder);
+    cli_print_connection_flags(stderr, flags);
+    (void)fputc('\n', stderr);
 }
 
 static enum cli_exit get_newest(void *context, struct cli_caller *caller) {

@@ -11,11 +11,9 @@
 
 struct scan {
     const struct cli_invocation *invocation;
-    struct cli_caller *caller;
-    struct kv_request request; /* of the next page */
-    uint8_t start[KEY_BYTES_MAX];
-    int64_t left;     /* of the limit */
-    int64_t revision; /* of the oldest page; 0: unknown, as servers before 2.4 send none */
+    struct kv_request request; /* of the first page, for the native API */
+    struct cli_pager pager;
+    int64_t revision; /* of the oldest page; INT64_MAX: there is none */
     bool has_more;
     struct json json;
     struct cli_progress progress;
@@ -27,78 +25,68 @@ static void print_item(struct scan *scan, const struct kv_item *item) {
         cli_json_item(&scan->json, item, flags->encoding, !flags->keys_only);
     else
         cli_print_item(stdout, item, flags->encoding, !flags->keys_only);
+    cli_progress_add(&scan->progress, 1, item->key.len + item->value.len);
 }
 
-/* Where the next page starts. False: there is no further key. */
-static bool advance(struct scan *scan, const struct kv_item *last) {
-    size_t len = 0;
-    if (!kv_key_successor(last->key, scan->start, &len))
-        return false;
-    scan->request.key = bytes_of(scan->start, len);
-    return scan->request.end.len == 0 || bytes_compare(scan->request.key, scan->request.end) < 0;
-}
-
-static void take_page(struct scan *scan, const struct kv_response *page) {
-    for (size_t i = 0; i < page->item_count; i++) {
-        const struct kv_item *item = &page->items[i];
-        print_item(scan, item);
-        cli_progress_add(&scan->progress, 1, item->key.len + item->value.len);
+/* Only etcd's API reads old revisions. It also serves -keys-only, because a native scan without
+ * values leaves out the keys that the user may not read, where this command must fail. */
+static enum cli_exit open_pager(struct scan *scan, struct cli_caller *caller) {
+    const struct cli_flags *flags = scan->invocation->flags;
+    const struct kv_request *request = &scan->request;
+    struct cli_pager *pager = &scan->pager;
+    if (!cli_reads_past(flags) && !flags->keys_only) {
+        cli_pager_init_scan(pager, caller, "scan", request);
+        return CLI_EXIT_OK;
     }
-    if (page->revision < scan->revision)
-        scan->revision = page->revision;
-    scan->left -= (int64_t)page->item_count;
-    scan->has_more =
-        page->has_more && page->item_count > 0 && advance(scan, &page->items[page->item_count - 1]);
+    const struct kv_span span = {request->key.len > 0 ? request->key : kv_smallest_key(),
+                                 request->end.len > 0 ? request->end : kv_smallest_key()};
+    int64_t revision = 0;
+    enum cli_exit end = cli_revision_find(caller, "scan", flags, &revision);
+    cli_pager_init(pager, caller, "scan", &span, revision);
+    pager->request.is_stale = flags->is_stale;
+    pager->request.range.is_keys_only = flags->keys_only;
+    pager->is_at_end =
+        kv_span_is_open(&(struct kv_span){.end = request->end}); /* before all keys */
+    if (revision != 0)
+        scan->revision = revision;
+    return end;
+}
+
+/* A scan of the present reads each page at the newest revision, so that it outlasts compactions. */
+static enum cli_exit read_page(struct scan *scan, size_t count_max) {
+    struct cli_pager *pager = &scan->pager;
+    if (!cli_reads_past(scan->invocation->flags))
+        pager->request.range.revision = 0;
+    if (pager->request.operation == KV_SCAN)
+        pager->request.limit = (int64_t)count_max;
+    enum cli_exit end = cli_pager_read(pager);
+    if (end == CLI_EXIT_OK && pager->page.revision < scan->revision)
+        scan->revision = pager->page.revision;
+    return end;
 }
 
 static enum cli_exit read_pages(struct scan *scan) {
-    bool has_limit = scan->invocation->flags->limit > 0;
-    do {
-        struct kv_response page;
-        scan->request.limit = has_limit ? scan->left : 0;
-        enum cli_exit end = cli_caller_kv(scan->caller, "scan", &scan->request, &page);
+    const struct kv_result *page = &scan->pager.page.result;
+    int64_t limit = scan->invocation->flags->limit;
+    size_t left = (size_t)(limit > 0 ? limit : INT64_MAX), count = 0;
+    while (!scan->pager.is_at_end && left > 0) {
+        enum cli_exit end = read_page(scan, left);
         if (end != CLI_EXIT_OK)
             return end;
-        take_page(scan, &page);
+        count = least(page->item_count, left);
+        left -= count;
+        for (size_t i = 0; i < count; i++)
+            print_item(scan, &page->items[i]);
         if (!cli_output_flush())
             return CLI_EXIT_ERROR; /* nobody reads on; the reason is told at the end */
-    } while (scan->has_more && !(has_limit && scan->left <= 0));
-    return CLI_EXIT_OK;
-}
-
-/* Only etcd's API reads old revisions. Its long keys are left out, as a scan of the newest does. */
-static enum cli_exit read_past(struct scan *scan) {
-    const struct cli_flags *flags = scan->invocation->flags;
-    const struct kv_request *request = &scan->request;
-    const struct kv_span span = {request->key.len > 0 ? request->key : kv_smallest_key(),
-                                 request->end.len > 0 ? request->end : kv_smallest_key()};
-    const struct kv_item *item = NULL;
-    struct cli_pager pager;
-    int64_t revision = 0;
-    enum cli_exit end = cli_revision_find(scan->caller, "scan", flags, &revision);
-    cli_pager_init(&pager, scan->caller, "scan", &span, revision);
-    pager.request.is_stale = flags->is_stale;
-    pager.request.range.is_keys_only = flags->keys_only;
-    pager.is_at_end = kv_span_is_open(&(struct kv_span){.end = request->end}); /* before all keys */
-    while (end == CLI_EXIT_OK && (end = cli_pager_next(&pager, &item)) == CLI_EXIT_OK && item) {
-        if (item->key.len > KEY_BYTES_MAX)
-            continue;
-        if (flags->limit > 0 && scan->left-- == 0)
-            break;
-        print_item(scan, item);
-        cli_progress_add(&scan->progress, 1, item->key.len + item->value.len);
-        end = ferror(stdout) ? CLI_EXIT_ERROR : CLI_EXIT_OK;
     }
-    scan->has_more = end != CLI_EXIT_OK || item != NULL;
-    scan->revision = revision;
-    cli_pager_close(&pager);
-    return end;
+    scan->has_more = !scan->pager.is_at_end || count < page->item_count;
+    return CLI_EXIT_OK;
 }
 
 /* {"items":[…],"more":…} is closed whatever happens; after a failure there is more. */
 static enum cli_exit print_pages(void *context, struct cli_caller *caller) {
     struct scan *scan = context;
-    scan->caller = caller;
     cli_progress_init(&scan->progress, "scan", "keys", true);
     bool is_json = scan->invocation->flags->is_json;
     if (is_json) {
@@ -106,13 +94,15 @@ static enum cli_exit print_pages(void *context, struct cli_caller *caller) {
         json_open(&scan->json, "items", '[');
     }
     scan->has_more = true;
-    enum cli_exit end =
-        cli_reads_past(scan->invocation->flags) ? read_past(scan) : read_pages(scan);
+    enum cli_exit end = open_pager(scan, caller);
+    if (end == CLI_EXIT_OK)
+        end = read_pages(scan);
+    cli_pager_close(&scan->pager);
     cli_progress_close(&scan->progress);
     if (is_json) {
         json_close(&scan->json, ']');
         json_bool(&scan->json, "more", scan->has_more);
-        if (scan->revision > 0 && scan->revision < INT64_MAX)
+        if (scan->revision < INT64_MAX)
             json_i64(&scan->json, "revision", scan->revision);
         cli_json_end(&scan->json);
     }
@@ -160,7 +150,6 @@ static enum cli_exit scan_range(const struct cli_invocation *invocation,
                     .key = range->start.bytes,
                     .end = range->end.bytes,
                     .is_stale = invocation->flags->is_stale},
-        .left = invocation->flags->limit,
         .revision = INT64_MAX,
         .json = {.w = cli_stdout()},
     };
