@@ -14,7 +14,7 @@ def as_saved(text):
 
 def drain(sh):
     keys = sh.ok("export")
-    sh.ok("delete", "-prefix", "")
+    sh.ok("delete", "-prefix", "", "-all")
     return keys
 
 

@@ -31,7 +31,7 @@ def a_delete_prints_the_command_that_reverts_it(story):
     folders.fill(sh, [*keys, b"app/gone"])
     expect(re.fullmatch(rb"revision \d+\n", sh.ok("delete", "app/gone")), "a script gets no hint")
     before = sh.ok("scan")
-    for words in *(["--", key] for key in keys), ["-prefix", "app/"], ["-prefix", ""]:
+    for words in *(["--", key] for key in keys), ["-prefix", "app/"], ["-prefix", "", "-all"]:
         _, shown = on_terminal(story, "delete", "-addr", sh.address, *words)
         expect(shown.startswith("revision ") and sh.ok("scan") != before, shown)
         run_as_printed(story, shown, "to undo", "y\n")
@@ -122,7 +122,7 @@ def backup_is_not_called_healthy_without_a_leader(story):
 
 @test
 def the_help_has_the_maintenance_commands_and_status_75(story):
-    text = Shell("127.0.0.1:1").ok("help").decode()
+    text = Shell("127.0.0.1:1").ok("help", "all").decode()
     section = text.split("Maintenance:\n")[1].split("\n\n")[0]
     expect([line.split()[0] for line in section.splitlines()] == ["compact", "defrag", "ok-to-stop"] and " 75 " in text)
 

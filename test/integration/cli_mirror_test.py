@@ -13,7 +13,7 @@ from support import expect, main, test
 from support.background import Background
 from support.cluster import reserve_port
 from support.keyed import OLD, Nodes, ask
-from support.mirrors import files_in, write
+from support.mirrors import FILLER, files_in, write
 from support.pages import DIE_WITH_US, PYTHON
 from support.shell import ERROR, OK, UNAVAILABLE, Shell
 from support.story import require, wait_until
@@ -219,14 +219,28 @@ def logs_each_update_with_the_last_change_under_its_prefix(story):
 
 
 @test
-def warns_when_a_prefix_without_a_slash_matches_a_neighbor(story):
-    sh, out = Shell(story.server().start().address), str(story.directory / "out")
-    write(sh, "put c/app/a 1")
-    sh.ok("mirror", "c/app", out, "-once")
-    write(sh, "put c/app-secrets/password 1", "put c/app2/a 1")
-    sh.fails(OK, "mirror", "c/app", out, "-once", says=["slash", "c/app-secrets/password", "use c/app/"])
-    for prefix in "c/app/", "c/app-":
-        sh.ok("mirror", prefix, out, "-once")
+def a_prefix_means_the_folder_unless_it_ends_with_a_separator(story):
+    sh, out = Shell(story.server().start().address), story.directory / "out"
+    write(sh, "put c/app 1", "put c/app/a 1", "put c/app-secrets/password 1")
+    write(sh, *(f"put c/app/{name} x" for name in FILLER))
+    mirror = Background(story, sh.address, "mirror", "c/app", out).wait_for("has revision")
+    revision = write(sh, "put c/app2/a 2", "put c/app/b 2")
+    mirror.wait_for(f"has revision {revision}")
+    expect(files_in(out) == FILLER | {"a": "1", "b": "2"}, files_in(out))
+    sh.ok("mirror", "c/app-", str(story.directory / "other"), "-once")
+    expect(files_in(story.directory / "other") == {"secrets/password": "1"})
+
+
+@test
+def many_new_files_are_whole_after_a_power_cut(story):
+    sh, disk = Shell(story.server().start().address), story.disk(16)
+    write(sh, *(f"put c/{name} x" for name in FILLER))
+    sh.ok("mirror", "c/", str(disk.path / "out"), "-once", "-timeout", "60s")
+    with open(disk.path / "foreign", "w") as other:  # its sync commits the renames, but no other file's data
+        os.fsync(other.fileno())
+    disk.cut_power()
+    disk.restore_power()
+    expect(files_in(disk.path / "out").items() <= FILLER.items(), files_in(disk.path / "out"))
 
 
 if __name__ == "__main__":

@@ -77,7 +77,7 @@ def any_bytes_go_out_and_in(story):
     expect(other.ok("get", "k") == b"2", "the last one counts")
     other.fails(ERROR, "import", stdin=b"l\t1\nno tab\n", says=("line 2",))
     expect(other.ok("get", "l") == b"1")
-    expect(other.ok("delete", "-prefix", "") .endswith(b" 1003 keys\n"))
+    expect(other.ok("delete", "-prefix", "", "-all").endswith(b" 1003 keys\n"))
     expect(other.ok("export") == b"")
 
 
@@ -86,9 +86,9 @@ def deletes_more_keys_than_a_transaction_takes(story):
     sh = Shell(story.server().start().address)
     count = 131073
     sh.ok("import", "-timeout", "60s", stdin="".join(f"{i}\t\n" for i in range(count)).encode())
-    said = sh.ok("delete", "-prefix", "", "-timeout", "60s")
+    said = sh.ok("delete", "-prefix", "", "-all", "-timeout", "60s")
     expect(said.endswith(b" %d keys\n" % count), said)
-    sh.fails(NOT_FOUND, "delete", "-prefix", "", "-timeout", "60s")
+    sh.fails(NOT_FOUND, "delete", "-prefix", "", "-all", "-timeout", "60s")
 
 
 if __name__ == "__main__":

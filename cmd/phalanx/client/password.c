@@ -11,10 +11,10 @@
 #include <unistd.h>
 
 /* One line, without its end. It fails at the first control character, and reads no further. */
-static bool read_line(FILE *from, char ret_line[static CLI_PASSWORD_BYTES_MAX]) {
+static bool read_line(FILE *from, char *ret_line, size_t size) {
     size_t len = 0;
     int next = getc(from);
-    for (; next >= ' ' && len + 1 < CLI_PASSWORD_BYTES_MAX; next = getc(from))
+    for (; next >= ' ' && len + 1 < size; next = getc(from))
         ret_line[len++] = (char)next;
     ret_line[len] = '\0';
     return len > 0 && (next == '\n' || next == '\r' || feof(from));
@@ -64,13 +64,14 @@ static bool hide_input(int fd) {
 }
 
 /* The prompt is printed last, because hiding the input discards what was typed before. */
-static bool read_hidden(FILE *terminal, const char *what, const char *user,
-                        char ret_line[static CLI_PASSWORD_BYTES_MAX]) {
+static bool read_hidden(FILE *terminal, const char *what, const char *owner, char *ret_line,
+                        size_t size) {
     if (!hide_input(fileno(terminal)))
         return false;
-    fprintf(stderr, "%s of %s: ", what, user);
-    bool is_read = read_line(terminal, ret_line);
+    fprintf(stderr, "%s of %s: ", what, owner);
+    bool is_read = read_line(terminal, ret_line, size);
     restore_terminal();
+    fputc('\n', stderr);
     return is_read;
 }
 
@@ -83,8 +84,7 @@ static bool ask(const char *what, const char *user,
         cli_error("cannot prompt for the password of %s: there is no terminal", user);
         return false;
     }
-    bool is_read = read_hidden(terminal, what, user, ret_password);
-    fputc('\n', stderr);
+    bool is_read = read_hidden(terminal, what, user, ret_password, CLI_PASSWORD_BYTES_MAX);
     fclose(terminal);
     if (!is_read)
         cli_error("no password");
@@ -97,7 +97,7 @@ bool cli_password_ask(const char *user, char ret_password[static CLI_PASSWORD_BY
 
 static bool read_stdin(char ret_password[static CLI_PASSWORD_BYTES_MAX]) {
     FILE *in = text_file_open(STDIN_FILENO);
-    bool is_read = read_line(in, ret_password);
+    bool is_read = read_line(in, ret_password, CLI_PASSWORD_BYTES_MAX);
     (void)fclose(in); /* it was only read */
     if (!is_read)
         cli_error("no password: it is read from the first line of stdin");
@@ -118,4 +118,17 @@ bool cli_password_read_new(const char *user, char ret_password[static CLI_PASSWO
     if (!is_same)
         cli_error("the passwords do not match");
     return is_same;
+}
+
+bool cli_password_read_value(const char *key, char ret_value[static CLI_TYPED_VALUE_BYTES_MAX]) {
+    char again[CLI_TYPED_VALUE_BYTES_MAX];
+    bool is_read = read_hidden(stdin, "Value", key, ret_value, sizeof again) &&
+                   read_hidden(stdin, "Repeat the value", key, again, sizeof again) &&
+                   strcmp(ret_value, again) == 0;
+    explicit_bzero(again, sizeof again);
+    if (!is_read)
+        cli_error("put: nothing was written: type the same line twice, of at most %zu bytes. For "
+                  "other values, use `phalanx edit KEY` or `phalanx put KEY - <FILE`",
+                  sizeof again - 1);
+    return is_read;
 }

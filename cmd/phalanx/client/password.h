@@ -20,4 +20,12 @@ MUST_USE bool cli_password_read(const char *user, char ret_password[static CLI_P
 MUST_USE bool cli_password_read_new(const char *user,
                                     char ret_password[static CLI_PASSWORD_BYTES_MAX]);
 
+/* With a zero at the end. A terminal silently cuts its lines at 4095 characters. */
+#define CLI_TYPED_VALUE_BYTES_MAX ((size_t)4095)
+
+/* Asks for a key's value as for a new password, because it may be one. Stdin must be a terminal.
+ * A paste of several lines fails, as its second line differs from the first. */
+MUST_USE bool cli_password_read_value(const char *key,
+                                      char ret_value[static CLI_TYPED_VALUE_BYTES_MAX]);
+
 #endif

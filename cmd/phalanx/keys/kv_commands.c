@@ -1,7 +1,11 @@
 /* put, get, delete: mostly one request each. */
 #include "phalanx/client/listing.h"
+#include "phalanx/client/messages.h"
+#include "phalanx/client/password.h"
 #include "phalanx/commands.h"
+#include "phalanx/keys/neighbors.h"
 #include "phalanx/line/argument.h"
+#include "phalanx/line/consent.h"
 #include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/lease_requests.h"
@@ -167,16 +171,27 @@ static enum cli_exit put_key(const struct cli_invocation *invocation, struct byt
     return cli_caller_run(flags, put_leased, &leased);
 }
 
+static enum cli_exit put_typed(const struct cli_invocation *invocation, struct bytes key) {
+    char value[CLI_TYPED_VALUE_BYTES_MAX];
+    enum cli_exit end = cli_password_read_value(cli_quote_key(key).text, value)
+                            ? put_key(invocation, key, bytes_of_text(value))
+                            : CLI_EXIT_USAGE;
+    explicit_bzero(value, sizeof value);
+    return end;
+}
+
 enum cli_exit cli_run_put(const struct cli_invocation *invocation) {
     const char *word = invocation->arguments[1];
+    bool is_stdin = strcmp(word, "-") == 0;
     struct cli_argument key = {0};
     struct cli_argument value = {0};
     enum cli_exit end = CLI_EXIT_USAGE;
     if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
         return end;
-    bool is_read = strcmp(word, "-") == 0 ? cli_argument_read_stdin(invocation, &value)
-                                          : cli_argument_read(invocation, "VALUE", word, &value);
-    if (is_read)
+    if (is_stdin && isatty(STDIN_FILENO))
+        end = put_typed(invocation, key.bytes);
+    else if (is_stdin ? cli_argument_read_stdin(invocation, &value)
+                      : cli_argument_read(invocation, "VALUE", word, &value))
         end = put_key(invocation, key.bytes, value.bytes);
     cli_argument_free(&key);
     cli_argument_free(&value);
@@ -402,11 +417,14 @@ static enum cli_exit delete_in_parts(struct prefix_delete *delete, struct cli_ca
 /* Servers of ours refuse to delete very many keys at once. */
 static enum cli_exit delete_prefix(void *context, struct cli_caller *caller) {
     struct prefix_delete *delete = context;
+    enum cli_exit end = cli_neighbors_confirm(delete->invocation->flags, caller, delete->prefix);
+    if (end != CLI_EXIT_OK)
+        return end;
     uint8_t *memory = malloc(delete->prefix.len + 1);
     CHECK(memory != NULL);
     const struct kv_span span = kv_prefix_span(delete->prefix, memory);
     cli_caller_expect(caller, RPC_INVALID_ARGUMENT);
-    enum cli_exit end = delete_span(delete, caller, &span);
+    end = delete_span(delete, caller, &span);
     if (end != CLI_EXIT_OK && cli_caller_code(caller) == RPC_INVALID_ARGUMENT)
         end = delete_in_parts(delete, caller, span);
     free(memory);
@@ -426,12 +444,15 @@ static enum cli_exit delete_keys(const struct cli_invocation *invocation, struct
     struct prefix_delete delete = {.invocation = invocation, .prefix = prefix};
     if ((invocation->flags->given & CLI_FLAG_BIT(CLI_FLAG_PREV_REVISION)) != 0)
         return CLI_USAGE("delete: -prev-revision cannot be combined with -prefix");
-    if (has_useless_id(invocation, "-prefix"))
+    if (has_useless_id(invocation, "-prefix") ||
+        (prefix.len == 0 && !cli_allows_all_keys(invocation, "delete")))
         return CLI_EXIT_USAGE;
     return cli_caller_run(invocation->flags, delete_prefix, &delete);
 }
 
 enum cli_exit cli_run_delete(const struct cli_invocation *invocation) {
+    if (invocation->flags->wants_all && !invocation->flags->is_prefix)
+        return CLI_USAGE("delete: -all needs -prefix, as in `phalanx delete -prefix '' -all`");
     if (invocation->flags->is_dry_run)
         return cli_run_delete_dry(invocation);
     struct cli_argument key = {0};

@@ -4,6 +4,7 @@
 #include "phalanx/commands.h"
 #include "phalanx/keys/txn_parser.h"
 #include "phalanx/line/argument.h"
+#include "phalanx/line/consent.h"
 #include "phalanx/output/output.h"
 
 #include <errno.h>
@@ -101,6 +102,21 @@ static bool read_stdin(struct cli_argument *ret_text) {
     return is_whole;
 }
 
+/* An empty key with -prefix or -from-key gives this span. */
+static bool deletes_all_keys(const struct kv_op *ops, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (ops[i].kind == KV_OP_DELETE && kv_span_is_open(&ops[i].delete.span) &&
+            bytes_equal(ops[i].delete.span.key, kv_smallest_key()))
+            return true;
+    return false;
+}
+
+static bool is_allowed(const struct cli_invocation *invocation, const struct kv_txn *txn) {
+    return !(deletes_all_keys(txn->success, txn->success_count) ||
+             deletes_all_keys(txn->failure, txn->failure_count)) ||
+           cli_allows_all_keys(invocation, "delete");
+}
+
 enum cli_exit cli_run_txn(const struct cli_invocation *invocation) {
     struct run run = {.invocation = invocation};
     struct cli_argument text = {0};
@@ -110,10 +126,10 @@ enum cli_exit cli_run_txn(const struct cli_invocation *invocation) {
         join_arguments(invocation, &text);
     else if (!read_stdin(&text))
         return end;
-    if (cli_txn_parse(text.bytes, invocation->flags->encoding, &run.txn, error, sizeof error))
-        end = cli_caller_run(invocation->flags, run_txn, &run);
-    else
+    if (!cli_txn_parse(text.bytes, invocation->flags->encoding, &run.txn, error, sizeof error))
         cli_error("txn: %s", error);
+    else if (is_allowed(invocation, &run.txn.txn))
+        end = cli_caller_run(invocation->flags, run_txn, &run);
     cli_txn_free(&run.txn);
     cli_argument_free(&text);
     return end;

@@ -148,7 +148,7 @@ struct cli_flags {
     bool deletes; /* push and cp: keys that the source lacks are deleted */
     bool wants_origin;
     uint64_t before_at_ms;      /* since 1970; 0: not given */
-    bool wants_all;             /* the whole cluster */
+    bool wants_all;             /* each command says of what */
     enum cli_encoding encoding; /* of keys and values, in arguments and in text output */
     const char *source;         /* addresses; NULL: none */
     const char *source_user;    /* as `user` */

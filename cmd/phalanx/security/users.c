@@ -3,7 +3,9 @@
 #include "phalanx/client/password.h"
 #include "phalanx/commands.h"
 #include "phalanx/line/argument.h"
+#include "phalanx/line/consent.h"
 #include "phalanx/output/output.h"
+#include "phalanx/security/grants.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -171,34 +173,6 @@ enum cli_exit cli_run_role_delete(const struct cli_invocation *invocation) {
     return change(invocation, KV_ROLE_DELETE, (struct bytes){0}, word(invocation, 0));
 }
 
-static const char *const kinds[] = {
-    [KV_READ] = "read", [KV_WRITE] = "write", [KV_READ_WRITE] = "readwrite"};
-
-/* Whether it is all keys that begin with its first one. */
-static bool is_prefix(const struct kv_span *span) {
-    uint8_t *memory = malloc(span->key.len + 1);
-    CHECK(memory != NULL);
-    bool is_same = bytes_equal(span->end, kv_prefix_span(span->key, memory).end);
-    free(memory);
-    return is_same;
-}
-
-static void print_span(const struct kv_span *span, enum cli_encoding encoding) {
-    bool is_from_first = span->key.len == 0 || bytes_equal(span->key, kv_smallest_key());
-    bool is_one = span->end.len == 0;
-    if (is_from_first && kv_span_is_open(span)) {
-        printf("all keys");
-        return;
-    }
-    printf("%s", is_one ? "" : is_prefix(span) ? "keys that begin with " : "keys from ");
-    cli_print_line_bytes(stdout, span->key, encoding);
-    if (is_one || is_prefix(span) || kv_span_is_open(span))
-        return;
-    printf(" to ");
-    cli_print_line_bytes(stdout, span->end, encoding);
-    printf(", excluded");
-}
-
 static void print_permissions(const struct order *order, const struct kv_auth_response *auth) {
     const struct cli_flags *flags = order->invocation->flags;
     struct json json = {.w = cli_stdout()};
@@ -206,17 +180,13 @@ static void print_permissions(const struct order *order, const struct kv_auth_re
         json_open(&json, NULL, '[');
     for (size_t i = 0; i < auth->permission_count; i++) {
         const struct kv_permission *permission = &auth->permissions[i];
-        if (!flags->is_json) {
-            printf("%s\t", kinds[permission->kind]);
-            print_span(&permission->span, flags->encoding);
-            putchar('\n');
+        if (flags->is_json) {
+            cli_permission_json(&json, permission, flags->encoding);
             continue;
         }
-        json_open(&json, NULL, '{');
-        json_text(&json, "permission", kinds[permission->kind]);
-        cli_json_bytes(&json, "key", permission->span.key, flags->encoding);
-        cli_json_bytes(&json, "end", permission->span.end, flags->encoding);
-        json_close(&json, '}');
+        printf("%s\t", cli_permission_kinds[permission->kind]);
+        cli_print_span(&permission->span, flags->encoding);
+        putchar('\n');
     }
     if (flags->is_json) {
         json_close(&json, ']');
@@ -238,6 +208,10 @@ enum cli_exit cli_run_role_show(const struct cli_invocation *invocation) {
 static enum cli_exit run_with_span(struct order *order, const struct cli_argument *key,
                                    const struct cli_argument *end) {
     struct kv_span *span = &order->request.auth.permission.span;
+    bool is_range = order->invocation->flags->is_prefix || end->bytes.len > 0;
+    if (order->request.auth.change == KV_ROLE_GRANT && is_range && key->bytes.len == 0 &&
+        !cli_allows_all_keys(order->invocation, "grant access to"))
+        return CLI_EXIT_USAGE;
     uint8_t *memory = malloc(key->bytes.len + 1);
     CHECK(memory != NULL);
     *span = (struct kv_span){key->bytes, end->bytes};
@@ -270,9 +244,9 @@ enum cli_exit cli_run_role_grant(const struct cli_invocation *invocation) {
                           .request = {.operation = KV_AUTH_CHANGE,
                                       .auth = {.change = KV_ROLE_GRANT,
                                                .role = word(invocation, 0)}}};
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+    for (size_t i = 0; i < CLI_PERMISSION_KIND_COUNT; i++) {
         order.request.auth.permission.kind = (enum kv_permission_kind)i;
-        if (strcmp(invocation->arguments[1], kinds[i]) == 0)
+        if (strcmp(invocation->arguments[1], cli_permission_kinds[i]) == 0)
             return change_permission(&order, 2);
     }
     return CLI_USAGE("role grant: %s: must be read, write or readwrite", invocation->arguments[1]);

@@ -7,7 +7,7 @@ from support.mirrors import wait_for_files
 from support.story import expect, wait_until
 
 PASSWORD = "secret"
-RIGHTS = "app", "readwrite", "", "-prefix"
+RIGHTS = "app", "readwrite", "", "-prefix", "-all"
 JOB = "--", "sh", "-c", "echo running; sleep 1000"
 REPORT = ".phalanx-mirrors/c/host"
 

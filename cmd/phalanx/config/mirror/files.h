@@ -16,9 +16,9 @@ uint64_t mirror_hash(struct bytes content);
 /* Whether `name` is a regular file whose content has this hash. Sets `ret_info` if it exists. */
 bool mirror_file_matches(int root, const char *name, uint64_t hash, struct stat *ret_info);
 
-/* Writes and syncs a new file, with the attributes of the file `like` below `root`; NULL: none. */
+/* Writes a new file, with the attributes of the file `like` below `root`; NULL: none. */
 bool mirror_file_write(int directory, const char *name, struct bytes content, int root,
-                       const char *like);
+                       const char *like, bool syncs);
 
 /* Atomically replaces a file of the state directory, unless it has this content already. */
 bool mirror_file_replace(int state, const char *name, struct bytes content);

@@ -9,9 +9,11 @@
 #include "phalanx/config/mirror/read.h"
 #include "phalanx/config/mirror/rejection.h"
 #include "phalanx/config/mirror/reporter.h"
+#include "phalanx/line/consent.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/process/shell.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <poll.h>
@@ -66,7 +68,7 @@ static void report(struct mirror *m, enum mirror_state state, const char *output
                                        .key_count = m->reader.folder_key_count,
                                        .cluster_id = m->reader.source.cluster_id,
                                        .verdict_at_ms = clock_unix_ms()};
-    m->report.lacks_slash = m->reader.folder.len > strlen(m->tree.prefix);
+    m->report.lacks_slash = m->reader.folder.len > m->reader.prefix.len;
     m->report.neighbor_count = m->reader.key_count - m->reader.folder_key_count;
     cli_tail_add_line(&m->report.output, output);
     if (state == MIRROR_REJECTED)
@@ -312,10 +314,16 @@ static enum cli_exit choose_report_key(struct mirror *m, const char *prefix) {
         return CLI_USAGE("mirror: the key " MIRROR_REPORTS
                          "PREFIX/HOST must have at most %zu bytes",
                          KEY_BYTES_MAX);
-    if (has_prefix(bytes_of_text(m->report_key), bytes_of_text(prefix)))
+    if (has_prefix(bytes_of_text(m->report_key), m->reader.prefix))
         return CLI_USAGE("mirror: -report needs a PREFIX that does not include its key %s",
                          m->report_key);
     return CLI_EXIT_OK;
+}
+
+/* The prefix c/app means that folder, and not also c/app-secrets/. One that ends with a separator,
+ * such as c/app- or app:, is meant to have no slash. */
+static bool ends_with_separator(const char *prefix) {
+    return prefix[0] != '\0' && ispunct((unsigned char)prefix[strlen(prefix) - 1]);
 }
 
 enum cli_exit cli_run_mirror(const struct cli_invocation *invocation) {
@@ -326,15 +334,18 @@ enum cli_exit cli_run_mirror(const struct cli_invocation *invocation) {
                        .logged_revision = -1};
     uint8_t span_end[KEY_BYTES_MAX];
     char folder[KEY_BYTES_MAX + 2];
-    if (strlen(prefix) > KEY_BYTES_MAX || directory[0] == '\0')
+    (void)snprintf(folder, sizeof folder, "%s%s", prefix, mirror_missing_slash(prefix));
+    m.reader.folder = bytes_of_text(folder);
+    m.reader.prefix = bytes_of_text(ends_with_separator(prefix) ? prefix : folder);
+    if (m.reader.prefix.len > KEY_BYTES_MAX || directory[0] == '\0')
         return CLI_USAGE("mirror: give a PREFIX of at most %zu bytes, and a DIR", KEY_BYTES_MAX);
     if (!flags->reports && (flags->host_name || flags->ttl_s != 0))
         return CLI_USAGE("mirror: -hostname and -ttl need -report");
     if (flags->reports && choose_report_key(&m, prefix) != CLI_EXIT_OK)
         return CLI_EXIT_USAGE;
-    (void)snprintf(folder, sizeof folder, "%s%s", prefix, mirror_missing_slash(prefix));
-    m.reader.folder = bytes_of_text(folder);
-    m.reader.span = kv_prefix_span(bytes_of_text(prefix), span_end);
+    if (prefix[0] == '\0' && !cli_allows_all_keys(invocation, "mirror"))
+        return CLI_EXIT_USAGE;
+    m.reader.span = kv_prefix_span(m.reader.prefix, span_end);
     enum cli_exit end = mirror_tree_open(&m.tree, directory, prefix)
                             ? cli_caller_run(flags, start, &m)
                             : CLI_EXIT_ERROR;

@@ -71,8 +71,7 @@ static void attempt_search(void *context, struct rpc_client *client, uint64_t ti
 
 static void find_last_delete(struct mirror_reader *r, int64_t after) {
     after = after > r->source.last_change ? after : r->source.last_change;
-    struct search s = {&r->source, .request = {bytes_of_text(r->tree->prefix), true, after + 1,
-                                               .omits_puts = true}};
+    struct search s = {&r->source, .request = {r->prefix, true, after + 1, .omits_puts = true}};
     if (after < r->source.revision)
         (void)cli_caller_read(r->caller, "mirror", false, attempt_search, &s);
 }
@@ -193,7 +192,7 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
 static void attempt_watch(void *context, struct rpc_client *client, uint64_t timeout_ms,
                           struct rpc_outcome *ret_outcome) {
     struct watch *w = context;
-    const struct rpc_watch_request request = {bytes_of_text(w->reader.tree->prefix), true,
+    const struct rpc_watch_request request = {w->reader.prefix, true,
                                               .from = w->reader.source.revision + 1,
                                               .extra_key = w->report_key};
     /* A new connection may lead to a restored cluster, so the keys are read again first. */
@@ -218,8 +217,8 @@ bool mirror_read_changes(struct mirror_reader *r, bool may_stage, cli_is_due *is
     w.dialed_at_ms = cli_caller_dialed_at_ms(r->caller);
     if (r->reporter != NULL && !r->is_report_denied)
         w.report_key = mirror_reporter_key_to_watch(r->reporter);
-    r->is_continuous = cli_caller_read_keys(r->caller, "mirror", bytes_of_text(r->tree->prefix),
-                                            true, attempt_watch, &w) == CLI_EXIT_OK &&
+    r->is_continuous = cli_caller_read_keys(r->caller, "mirror", r->prefix, true, attempt_watch,
+                                            &w) == CLI_EXIT_OK &&
                        w.is_done && w.attempt_count == 1 && w.newest >= r->source.revision;
     r->is_report_denied = w.is_denied;
     if (!r->is_continuous || !w.is_staging || w.change_count == 0 || r->tree->has_conflict)

@@ -10,8 +10,9 @@ struct mirror_reader {
     struct cli_caller *caller;
     struct mirror_tree *tree;
     struct mirror_reporter *reporter; /* whose key is watched too; NULL: none */
-    struct kv_span span;
-    struct bytes folder;         /* the prefix, with a final slash */
+    struct bytes prefix;              /* of the mirrored keys */
+    struct kv_span span;              /* of that prefix */
+    struct bytes folder;              /* the prefix, with a final slash */
     struct mirror_source known;  /* of the files in place; the caller sets it before a full read */
     struct mirror_source source; /* of what was read last */
     int64_t key_count;

@@ -7,7 +7,6 @@
 #include "phalanx/config/mirror/rollback.h"
 #include "phalanx/output/output.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -21,6 +20,10 @@
 
 #define STAGED_NAME_BYTES 32
 
+/* So many staged files are synced one by one. More share one sync of the whole file system, which
+ * small updates avoid because it also waits for the data of other programs. */
+#define FILE_SYNCS_MAX 32
+
 static bool fail(struct mirror_tree *tree, const char *action, const char *name) {
     failure_print(&tree->failure, "cannot %s %s/%s: %s", action, tree->path, name, strerror(errno));
     cli_error("mirror: %s", tree->failure.text);
@@ -31,7 +34,8 @@ static void skip(struct mirror_tree *tree, struct bytes name, const char *reason
     const char *text = mirror_manifest_add(&tree->skipped, name, 0)->name;
     if (mirror_manifest_find(&tree->reported, text))
         return;
-    (void)fprintf(stderr, "phalanx: mirror: skipped the key %s", tree->prefix);
+    (void)fputs("phalanx: mirror: skipped the key ", stderr);
+    cli_print_escaped(stderr, bytes_of_text(tree->prefix));
     cli_print_escaped(stderr, name);
     (void)fprintf(stderr, ": %s\n", reason);
 }
@@ -163,23 +167,8 @@ static bool stage_file(struct mirror_tree *tree, char *name, struct bytes conten
     mirror_manifest_insert(&tree->wanted, &file);
     return file.staged == 0 ||
            mirror_file_write(tree->state, staged_name(staged, file.staged), content, tree->root,
-                             file.is_new ? NULL : name) ||
+                             file.is_new ? NULL : name, file.staged <= FILE_SYNCS_MAX) ||
            fail(tree, "write", name);
-}
-
-/* A prefix that ends with a separator, such as app- or app:, is meant to have no slash. */
-static void warn_of_slash(struct mirror_tree *tree, struct bytes key) {
-    size_t len = strlen(tree->prefix);
-    if (tree->has_warned_of_slash || len == 0 || ispunct((unsigned char)tree->prefix[len - 1]))
-        return;
-    tree->has_warned_of_slash = true;
-    (void)fprintf(
-        stderr,
-        "phalanx: mirror: warning: the prefix %s has no final slash, so it also matches the key ",
-        tree->prefix);
-    cli_print_escaped(stderr, key);
-    (void)fprintf(stderr, ". To mirror only the folder, use %s/, and delete the extra files\n",
-                  tree->prefix);
 }
 
 bool mirror_tree_stage(struct mirror_tree *tree, struct bytes key, const struct bytes *content) {
@@ -197,8 +186,6 @@ bool mirror_tree_stage(struct mirror_tree *tree, struct bytes key, const struct 
             skip(tree, rest, "the rest after the prefix is not a valid path inside the directory");
         return true;
     }
-    if (!is_slashed)
-        warn_of_slash(tree, key);
     tree->has_slashed_key |= is_slashed;
     tree->has_plain_key |= !is_slashed;
     tree->has_conflict |= tree->has_slashed_key && tree->has_plain_key;
@@ -406,6 +393,9 @@ static bool prepare_rollback(struct mirror_tree *tree) {
 /* The reverse order empties a directory before it is deleted, and lets a new a/b win over a. */
 bool mirror_tree_apply(struct mirror_tree *tree, bool is_trial) {
     const struct mirror_entry *stale = tree->stale.entries;
+    /* Before any rename, or a power cut could leave a file without its content. */
+    if (tree->staged_count > FILE_SYNCS_MAX && syncfs(tree->state) != 0)
+        return fail(tree, "write", tree->state_name);
     for (size_t i = 0; i < tree->stale.count; i++)
         if (stale[i].hash != MIRROR_DIRECTORY &&
             !mirror_attributes_save(tree->root, tree->state, stale[i].name, false))

@@ -20,8 +20,7 @@ struct mirror_tree {
     struct mirror_manifest owned;
     struct mirror_manifest reported; /* the names that the previous update skipped */
     bool is_loaded;                  /* no reload is due */
-    bool has_warned_of_slash;
-    /* Since the last full update began. With the prefix p, the keys p/a and pa have the same
+    /* Since the last full update began. With the prefix p-, the keys p-/a and p-a have the same
      * name. */
     bool has_slashed_key;
     bool has_plain_key;
