@@ -64,8 +64,9 @@ MINE = 'echo mine >"$1"'
 def saves_exactly_what_was_edited(story):
     sh = start(story)
     for before, written, after in ((None, r"new\n", b"new"), (b"a", r"b\n", b"b"), (b"a\n", r"b\n", b"b\n"),
-                                   (b"a\n", "b", b"b"), (b"a", r"b\n\n", b"b\n"), (b"", r"b\n", b"b"), (b"a", "", b""),
-                                   (b"a\r\nb", r"a\r\nc\r\n", b"a\r\nc"), (b"\0\xff", r"\0\376", b"\0\xfe"),
+                                   (b"a\n", "b", b"b"), (b"a", r"b\n\n", b"b\n\n"), (b"", r"b\r\n", b"b"),
+                                   (b"", r"BEGIN\nEND\n", b"BEGIN\nEND\n"), (b"a\r\nb", r"a\r\nc\r\n", b"a\r\nc\r\n"),
+                                   (b"gr\xfcn\033[0m", r"gr\374ner\n", b"gr\xfcner"), (b"a", r"\357\273\277b", b"b"),
                                    (b"8080", r"auto\n", b"auto"), (b"{broken", r"{still\n", b"{still")):
         if before is not None:
             sh.ok("put", "k", "-", stdin=before)
@@ -87,6 +88,8 @@ def writes_nothing_without_a_change_or_after_a_failure(story):
     sh.ok("put", "k", "old")
     for key, script in ("k", "true"), ("k", 'echo >>"$1"'), ("missing", "true"), ("missing", 'echo >"$1"'):
         expect(sh.saves(key, script) == "unchanged\n")
+    sh.ok("put", "lines", "a\nb")
+    expect(sh.saves("lines", 'echo >>"$1"') == "unchanged\n")
     expect(json.loads(sh.saves("k", "true", "-o", "json")) == {"changed": False, "revision": 2})
     for script, says in ("false", "exited with status 1"), ("no-such-editor", "status 127"):
         status, _, err = sh.edit("k", script)
@@ -95,7 +98,94 @@ def writes_nothing_without_a_change_or_after_a_failure(story):
     sh.loses_nothing(ERROR, "k", f"{MINE}; false", says="exited with status 1")
     sh.loses_nothing(ERROR, "k", f"{MINE}; kill -9 $$", says="Killed")
     sh.loses_nothing(ERROR, "k", 'head -c 2000000 /dev/zero >"$1"', says="too large", text=bytes(2000000))
-    expect(sh.json("put", "other", "1") == {"revision": 3})
+    expect(sh.json("put", "other", "1") == {"revision": 4})
+
+
+def refuses(sh, key, script, says):
+    """Returns the command that the message advises."""
+    before = sh.ok("scan")
+    status, out, err = sh.edit(key, script)
+    expect((status, out) == (ERROR, "") and says in err and sh.ok("scan") == before, key, script, status, err)
+    expect(not list(sh.tmp.iterdir()))
+    return err[err.rindex("phalanx "):]
+
+
+def run_advice(sh, command, **variables):
+    return subprocess.run(["sh", "-c", command], env=environment_of(sh.story, PHALANX_ADDR=sh.address, **variables),
+                          stdout=subprocess.PIPE, check=True).stdout
+
+
+@test
+def an_emptied_file_cancels(story):
+    sh = start(story)
+    sh.ok("put", "it's", "old")
+    for script in ': >"$1"', 'echo >"$1"', r'printf "\357\273\277 \r\n" >"$1"':
+        advice = refuses(sh, "it's", script, "the file is empty")
+    run_advice(sh, advice)
+    expect(sh.ok("get", "it's") == b"")
+
+
+@test
+def a_binary_value_is_edited_only_in_hex(story):
+    sh = start(story)
+    for value in b"k8s\0\r\n", b"\x08\x01\r":
+        sh.ok("put", "pod", "-", stdin=value)
+        advice = refuses(sh, "pod", MINE, "the value is binary")
+    run_advice(sh, advice, EDITOR="sed -i s/08/09/")
+    expect(sh.ok("get", "pod") == b"\x09\x01\r")
+
+
+@test
+def refuses_a_folder_and_says_that_a_key_is_new(story):
+    sh = start(story)
+    expect(sh.saves("shop/app/port", MINE) == "revision 2, created\n")
+    expect(sh.saves("shop/app/port", 'echo 80 >"$1"') == "revision 3\n")
+    for key in "shop/app", "shop/app/":
+        expect(run_advice(sh, refuses(sh, key, MINE, "is a folder")) == b"shop/app/port\n")
+        sh.ok("put", key, "exists")
+        sh.saves(key, MINE)
+    expect(json.loads(sh.saves("shop/ap", MINE, "-o", "json")) == {"changed": True, "created": True, "revision": 8})
+
+
+@test
+def writes_no_part_that_a_full_disk_has_left(story):
+    sh, disk = start(story), story.disk(8)
+    sh.ok("put", "k", "old")
+    disk.fill(leave_bytes=500_000)
+    status, _, err = sh.edit("k", 'seq 140000 >"$1"; true', TMPDIR=str(disk.path))
+    expect(status == ERROR and "the disk is full" in err and sh.ok("get", "k") == b"old", status, err)
+    kept(err).unlink()
+    sh.saves("k", 'seq 1000 >"$1"', TMPDIR=str(disk.path))
+
+
+@test
+def checks_new_json_and_json_after_a_byte_order_mark(story):
+    sh, mark = start(story), "\ufeff".encode()
+    for key, before, prefix in ("app.json", None, b""), ("marked", mark + b"{}", mark):
+        if before is not None:
+            sh.ok("put", key, "-", stdin=before)
+        (story.directory / "saved").write_bytes(mark + b'{"port": 80,}')
+        sh.loses_nothing(ERROR, key, 'cp saved "$1"', says="valid JSON, in line 1", text=mark + b'{"port": 80,}')
+        (story.directory / "saved").write_bytes(mark + b'{\n"port": 80}\n')
+        sh.saves(key, 'cp saved "$1"')
+        expect(sh.ok("get", key) == prefix + b'{\n"port": 80}\n', key)
+    sh.ok("put", "template.json", "{{ port }}")
+    for key in "template.json", "app.json5":
+        sh.saves(key, MINE)
+
+
+@test
+def a_terminal_may_reopen_invalid_json(story):
+    sh = start(story)
+    (story.directory / "editor").write_text("""if [ -s "$1" ]; then sed -i s/,// "$1"; else echo '[1,]' >"$1"; fi""")
+    for typed, wanted in ("n\n", ERROR), ("\x04", ERROR), ("\x03", -signal.SIGINT), ("\n", OK):
+        sh.fails(NOT_FOUND, "get", "a.json")
+        terminal = Terminal(story, CLI, "edit", "a.json", "-addr", sh.address, EDITOR="sh editor")
+        terminal.wait_for("Reopen the editor? [Y/n]")
+        terminal.type(typed)
+        status, shown = terminal.finish()
+        expect(status == wanted and (status == OK or kept(shown).read_text() == "[1,]\n"), status, shown)
+    expect(sh.ok("get", "a.json") == b"[1]")
 
 
 @test
@@ -181,7 +271,13 @@ def settles_a_lost_response_or_says_that_it_cannot(story):
         Shell(server.address).ok("put", "k", "later")
         context.abort(grpc.StatusCode.UNAVAILABLE, "lost")
     relay.interfere = lose_response
-    expect(sh.saves("k", MINE, "-timeout", "60s") == "revision 2\n" and sh.ok("get", "k") == b"later")
+    expect(sh.saves("k", MINE, "-timeout", "60s") == "revision 2, created\n" and sh.ok("get", "k") == b"later")
+
+    def lose_request(_send, context):
+        Shell(server.address).ok("put", "k", "theirs")
+        context.abort(grpc.StatusCode.UNAVAILABLE, "lost")
+    relay.interfere = lose_request
+    sh.loses_nothing(PRECONDITION, "k", MINE, "-timeout", "60s", says="changed meanwhile")
 
     def lose_all(_send, context):
         relay.interfere = lose_all

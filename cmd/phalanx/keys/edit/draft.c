@@ -17,6 +17,9 @@
 /* The largest request, in hexadecimal digits with spaces between them. */
 #define TEXT_BYTES_MAX (3 * LARGE_REQUEST_BYTES_MAX)
 
+/* With less free space than this plus the file's size, the disk counts as full. */
+#define SPARE_BYTES ((off_t)(32 * KIB))
+
 /* The name needs no quotes in a shell. A long one keeps its end, which has the extension. */
 static void name_after(struct bytes key, char ret_name[static NAME_LEN_MAX + 1]) {
     size_t len = 0;
@@ -85,6 +88,29 @@ char *cli_draft_read(const struct cli_draft *draft, size_t *ret_len) {
     (void)fclose(file); /* it was only read */
     errno = error;
     return text;
+}
+
+/* Unlike statvfs(), an allocation also notices a quota. */
+static bool has_space(const struct cli_draft *draft, off_t bytes) {
+    char path[sizeof draft->path];
+    (void)snprintf(path, sizeof path, "%s/space-XXXXXX", draft->directory);
+    int fd = mkostemp(path, O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    (void)unlink(path); /* or else it is deleted with the directory */
+    int error = posix_fallocate(fd, 0, bytes);
+    (void)close(fd); /* it has no data */
+    return error == 0;
+}
+
+void cli_draft_observe(struct cli_draft *draft) {
+    struct stat now;
+    if (stat(draft->path, &now) != 0 || (uint64_t)now.st_size > TEXT_BYTES_MAX)
+        return; /* reading it fails too */
+    if (now.st_size != draft->seen.st_size || now.st_mtim.tv_sec != draft->seen.st_mtim.tv_sec ||
+        now.st_mtim.tv_nsec != draft->seen.st_mtim.tv_nsec)
+        draft->may_be_cut = !has_space(draft, now.st_size + SPARE_BYTES);
+    draft->seen = now;
 }
 
 static const char *next_file(DIR *directory) {

@@ -2,12 +2,15 @@
  * deleted only if it has nothing that the user could lose. */
 #include "base/arena.h"
 #include "os/clock.h"
+#include "phalanx/client/listing.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/edit/draft.h"
 #include "phalanx/keys/edit/editor.h"
 #include "phalanx/keys/edit/json_syntax.h"
 #include "phalanx/keys/edit/save.h"
+#include "phalanx/keys/edit/text.h"
 #include "phalanx/line/argument.h"
+#include "phalanx/line/consent.h"
 #include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
 
@@ -15,6 +18,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <strings.h>
 
 /* Between the reads that keep a token valid, and the timeout of each. The user may have to wait for
  * one when the editor exits. */
@@ -33,7 +37,9 @@ struct edit {
     struct bytes old_text; /* the value in the flags' encoding */
     bool is_json;
     struct cli_draft draft;
+    uint64_t opened_at_ms;
     uint64_t token_use_at_ms;
+    bool reopens; /* the user wants to correct the draft */
 };
 
 /* ---- Before the editor ----------------------------------------------------------------------- */
@@ -44,6 +50,16 @@ static struct bytes encode(struct edit *e, enum cli_encoding encoding, struct by
     CHECK(text != NULL);
     cli_encode(encoding, value, text);
     return bytes_of(text, len);
+}
+
+/* A value that is not valid JSON stays editable under any name: it may be a template. */
+static bool is_json(struct bytes key, struct bytes value) {
+    static const char extension[] = ".json";
+    size_t len = strlen(extension);
+    if (!cli_text_is_blank(value))
+        return cli_json_is_document(cli_text_without_mark(value));
+    return key.len >= len &&
+           strncasecmp((const char *)key.data + key.len - len, extension, len) == 0;
 }
 
 /* etcd's API also reads the keys that are too long for ours. */
@@ -59,8 +75,42 @@ static enum cli_exit read_key(struct edit *e) {
     e->save.read_revision = response.revision;
     e->old_value = encode(e, CLI_RAW, item.value);
     e->old_text = encode(e, e->flags->encoding, item.value);
-    e->is_json = e->flags->encoding == CLI_RAW && cli_json_is_document(e->old_value);
+    e->is_json = e->flags->encoding == CLI_RAW && is_json(e->save.key, e->old_value);
     return CLI_EXIT_OK;
+}
+
+/* Ends a line of advice, which has begun with the command and its key. */
+static void print_rest(const struct edit *e, const char *arguments) {
+    (void)fputs(arguments, stderr);
+    cli_print_connection_flags(stderr, e->flags);
+    (void)fputc('\n', stderr);
+}
+
+static enum cli_exit refuse_folder(const struct edit *e) {
+    uint8_t memory[KEY_BYTES_MAX];
+    struct bytes folder = {0};
+    enum cli_exit end =
+        cli_listing_find_folder(e->caller, "edit", e->save.key, false, memory, &folder);
+    if (end != CLI_EXIT_OK || folder.len == 0)
+        return end;
+    (void)fputs("phalanx: edit: this is a folder, and only `put` creates a key of the same name; "
+                "to list it: ",
+                stderr);
+    cli_print_key_command(stderr, "ls", folder);
+    print_rest(e, "");
+    return CLI_EXIT_ERROR;
+}
+
+/* -hex applies to the key too. */
+static enum cli_exit refuse_binary(const struct edit *e) {
+    if (e->flags->encoding != CLI_RAW || !cli_text_is_binary(e->old_value))
+        return CLI_EXIT_OK;
+    (void)fputs("phalanx: edit: the value is binary, and a text editor may corrupt it; to edit it "
+                "as hexadecimal digits: phalanx edit -hex ",
+                stderr);
+    cli_print_bytes(stderr, e->save.key, CLI_HEX);
+    print_rest(e, "");
+    return CLI_EXIT_ERROR;
 }
 
 /* ---- During the editor ----------------------------------------------------------------------- */
@@ -77,8 +127,7 @@ static void attempt_read(void *context, struct rpc_client *client, uint64_t time
 
 /* A token expires at each server unless it is used there. Failures are not printed, because the
  * screen belongs to the editor. */
-static void keep_token_valid(void *context) {
-    struct edit *e = context;
+static void keep_token_valid(struct edit *e) {
     struct rpc_outcome outcome;
     if (!cli_caller_has_only_token(e->caller) || clock_ms() < e->token_use_at_ms)
         return;
@@ -88,20 +137,13 @@ static void keep_token_valid(void *context) {
     e->token_use_at_ms = clock_ms() + TOKEN_USE_MS;
 }
 
+static void on_idle(void *context) {
+    struct edit *e = context;
+    cli_draft_observe(&e->draft);
+    keep_token_valid(e);
+}
+
 /* ---- After the editor ------------------------------------------------------------------------ */
-
-static bool ends_with(struct bytes text, const char *end) {
-    size_t len = strlen(end);
-    return text.len >= len && memcmp(text.data + text.len - len, end, len) == 0;
-}
-
-/* Most editors end a file with a newline, in the style of its other lines. */
-static struct bytes without_added_newline(struct bytes old, struct bytes text) {
-    if (ends_with(old, "\n") || !ends_with(text, "\n"))
-        return text;
-    bool has_return = ends_with(text, "\r\n") && !ends_with(old, "\r");
-    return bytes_of(text.data, text.len - (has_return ? 2 : 1));
-}
 
 /* With -hex or -base64. White space is ignored. */
 static bool decode(struct edit *e, struct bytes text) {
@@ -117,16 +159,31 @@ static bool decode(struct edit *e, struct bytes text) {
            cli_decode(e->flags->encoding, digits, value, &e->save.value.len);
 }
 
-/* Sets the value to save. False: the text is invalid. */
-static bool take_text(struct edit *e, struct bytes text, struct failure *ret_failure) {
+enum verdict { VALID, UNCHANGED, EMPTIED, CUT, INVALID };
+
+/* Sets the value to save. `ret_failure` explains CUT and INVALID. */
+static enum verdict take_text(struct edit *e, struct bytes text, struct failure *ret_failure) {
+    bool is_decoded = true;
     size_t line = 0;
-    if (e->flags->encoding != CLI_RAW)
-        return decode(e, text) || FAILURE(ret_failure, false, "the text is not valid %s",
-                                          e->flags->encoding == CLI_HEX ? "hex" : "base64");
-    e->save.value = without_added_newline(e->old_value, text);
-    if (e->is_json && !cli_json_is_valid(e->save.value, &line))
-        return FAILURE(ret_failure, false, "the value is no longer valid JSON, in line %zu", line);
-    return true;
+    if (e->flags->encoding == CLI_RAW)
+        e->save.value = cli_text_value(e->old_value, text, e->is_json);
+    else
+        is_decoded = decode(e, text);
+    if (is_decoded && bytes_equal(e->save.value, e->old_value))
+        return UNCHANGED;
+    if (e->draft.may_be_cut)
+        return FAILURE(ret_failure, CUT,
+                       "the disk is full, so the editor may have saved only a part; free some "
+                       "space, or set TMPDIR to another directory");
+    if (cli_text_is_blank(text))
+        return EMPTIED;
+    if (!is_decoded)
+        return FAILURE(ret_failure, INVALID, "the text is not valid %s",
+                       e->flags->encoding == CLI_HEX ? "hex" : "base64");
+    if (e->is_json && !cli_json_is_valid(cli_text_without_mark(e->save.value), &line))
+        return FAILURE(ret_failure, INVALID, "the value is %s valid JSON, in line %zu",
+                       e->old_value.len > 0 ? "no longer" : "not", line);
+    return VALID;
 }
 
 /* `problem` is empty if it has been printed already. */
@@ -140,28 +197,33 @@ static enum cli_exit keep_draft(const struct edit *e, enum cli_exit end, const c
 
 static enum cli_exit succeed(const struct edit *e, bool is_changed) {
     int64_t revision = is_changed ? e->save.revision : e->save.mod_revision;
+    bool is_created = is_changed && e->save.mod_revision == 0;
     cli_draft_delete(&e->draft);
     if (e->flags->is_json) {
         struct json json = cli_json_begin();
         json_bool(&json, "changed", is_changed);
+        if (is_changed)
+            json_bool(&json, "created", is_created);
         json_i64(&json, "revision", revision);
         cli_json_end(&json);
     } else if (is_changed) {
-        printf("revision %" PRId64 "\n", revision);
+        printf("revision %" PRId64 "%s\n", revision, is_created ? ", created" : "");
     } else {
         puts("unchanged");
     }
     return CLI_EXIT_OK;
 }
 
-/* The write gets a new connection and a new login, as the old ones may have been idle for hours. */
-static enum cli_exit save(struct edit *e) {
+static void prepare_interruption(const struct edit *e, const char *outcome) {
     static char last_words[sizeof e->draft.path + 128];
     (void)snprintf(last_words, sizeof last_words,
-                   "phalanx: edit: interrupted; check whether the key has your value; your text is "
-                   "in %s\n",
-                   e->draft.path);
+                   "phalanx: edit: interrupted; %s; your text is in %s\n", outcome, e->draft.path);
     cli_editor_set_last_words(last_words);
+}
+
+/* The write gets a new connection and a new login, as the old ones may have been idle for hours. */
+static enum cli_exit save(struct edit *e) {
+    prepare_interruption(e, "check whether the key has your value");
     struct cli_caller *caller = cli_caller_new(e->flags);
     enum cli_exit end = caller != NULL ? cli_save(&e->save, caller) : CLI_EXIT_ERROR;
     cli_caller_free(caller);
@@ -185,28 +247,59 @@ static enum cli_exit give_up(const struct edit *e, const struct bytes *text, con
     return CLI_EXIT_ERROR;
 }
 
-static enum cli_exit edit_draft(struct edit *e) {
-    const struct cli_editor editor = {e->editor, e->draft.path, keep_token_valid, e};
+static enum cli_exit cancel(const struct edit *e) {
+    cli_draft_delete(&e->draft);
+    (void)fputs("phalanx: edit: the file is empty, so nothing was written; to store an empty "
+                "value: ",
+                stderr);
+    cli_print_key_command(stderr, "put", e->save.key);
+    print_rest(e, " ''");
+    return CLI_EXIT_ERROR;
+}
+
+static enum cli_exit conclude_unchanged(const struct edit *e) {
+    if (cli_shows_hints(e->flags) && clock_ms() - e->opened_at_ms < HUMAN_MS_MIN)
+        cli_error("edit: the editor exited at once; one that opens a window must be told to "
+                  "wait, as in VISUAL='code --wait'");
+    return succeed(e, false);
+}
+
+static enum cli_exit offer_to_reopen(struct edit *e, const char *problem) {
+    if (!cli_can_ask())
+        return keep_draft(e, CLI_EXIT_ERROR, problem);
+    prepare_interruption(e, "nothing was written");
+    cli_error("edit: %s", problem);
+    e->reopens = cli_ask("Reopen the editor?", true);
+    return e->reopens ? CLI_EXIT_ERROR : keep_draft(e, CLI_EXIT_ERROR, "");
+}
+
+static enum cli_exit conclude(struct edit *e, struct bytes text) {
     struct failure failure = {0};
-    uint64_t begun_at_ms = e->token_use_at_ms = clock_ms();
+    switch (take_text(e, text, &failure)) {
+    case UNCHANGED: return conclude_unchanged(e);
+    case EMPTIED: return cancel(e);
+    case CUT: return keep_draft(e, CLI_EXIT_ERROR, failure.text);
+    case INVALID: return offer_to_reopen(e, failure.text);
+    case VALID: break;
+    }
+    return save(e);
+}
+
+static enum cli_exit edit_draft(struct edit *e) {
+    const struct cli_editor editor = {e->editor, e->draft.path, on_idle, e};
+    struct failure failure = {0};
+    e->reopens = false;
+    e->opened_at_ms = e->token_use_at_ms = clock_ms();
     bool has_succeeded = cli_editor_run(&editor, &failure);
+    cli_draft_observe(&e->draft);
     size_t len = 0;
     char *memory = cli_draft_read(&e->draft, &len);
     const struct bytes text = bytes_of(memory, len);
     if (memory == NULL && has_succeeded)
         failure_print(&failure, "cannot read the edited file: %s", strerror(errno));
-
-    enum cli_exit end;
-    if (memory == NULL || !has_succeeded || !take_text(e, text, &failure)) {
-        end = give_up(e, memory != NULL ? &text : NULL, failure.text);
-    } else if (!bytes_equal(e->save.value, e->old_value)) {
-        end = save(e);
-    } else {
-        if (cli_shows_hints(e->flags) && clock_ms() - begun_at_ms < HUMAN_MS_MIN)
-            cli_error("edit: the editor exited at once; one that opens a window must be told to "
-                      "wait, as in VISUAL='code --wait'");
-        end = succeed(e, false);
-    }
+    enum cli_exit end = memory != NULL && has_succeeded
+                            ? conclude(e, text)
+                            : give_up(e, memory != NULL ? &text : NULL, failure.text);
     free(memory);
     return end;
 }
@@ -215,11 +308,16 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
     struct edit *e = context;
     e->caller = caller;
     enum cli_exit end = read_key(e);
+    if (end == CLI_EXIT_OK)
+        end = e->save.mod_revision == 0 ? refuse_folder(e) : refuse_binary(e);
     if (end != CLI_EXIT_OK)
         return end;
     if (!cli_draft_create(&e->draft, e->save.key, e->is_json ? ".json" : "", e->old_text))
         return CLI_EXIT_ERROR;
-    return edit_draft(e);
+    do
+        end = edit_draft(e);
+    while (e->reopens);
+    return end;
 }
 
 enum cli_exit cli_run_edit(const struct cli_invocation *invocation) {
