@@ -63,8 +63,8 @@ void rpc__client_review(const struct rpc__call_end *end);
  * number of entries, 0 or 1. The metadata borrows from the client. */
 size_t rpc__client_metadata(const struct rpc_client *client, grpc_metadata *ret_metadata);
 
-/* A forwarded call carries up to five metadata entries. */
-#define RPC__CLIENT_METADATA_MAX 5
+/* A forwarded call carries up to six metadata entries. */
+#define RPC__CLIENT_METADATA_MAX 6
 
 /* `count` entries of `metadata` go with the call, besides the client's own. Takes `body`.
  * STATUS_NO_MEMORY: no completion follows. */

@@ -5,6 +5,7 @@
 #include "os/logger.h"
 #include "rpc/peer/packet_checksum.h"
 #include "rpc/transport/buffer.h"
+#include "rpc/transport/checksum.h"
 #include "version.h"
 
 #include <grpc/byte_buffer.h>
@@ -176,10 +177,7 @@ static bool take_frames(struct packet *packet) {
 /* The message may hold a part of a response, so it cannot just be dropped. As after any lost link,
  * the leader sends its entries again, and forwarded requests are retried where that is safe. */
 static void refuse_corrupt(struct rpc_link *link) {
-    log_every(1000, LOG_LEVEL_WARN,
-              "checksum mismatch in a message from a peer, so the connection is renewed: if this "
-              "recurs, check the network path and the memory of both hosts",
-              log_text("remote", link->remote));
+    rpc__checksum_report(link->remote);
     rpc__link_fail(link, GRPC_STATUS_DATA_LOSS, "checksum mismatch");
 }
 

@@ -29,7 +29,6 @@ void rpc__packet_checksum_fill(grpc_slice_buffer *slices) {
 bool rpc__packet_is_corrupt(struct bytes body) {
     if (body.len < FIELD_BYTES || body.data[0] != CHECKSUM_TAG)
         return false;
-    struct wire_reader r = wire_reader_of(bytes_of(body.data + 1, body.len - 1));
-    uint32_t crc = wire_get_u32(&r);
-    return crc != rpc__checksum(0, bytes_of(r.data, r.len));
+    return !rpc__checksum_matches(bytes_of(body.data + 1, sizeof(uint32_t)),
+                                  bytes_of(body.data + FIELD_BYTES, body.len - FIELD_BYTES));
 }

@@ -5,6 +5,7 @@
 #include "rpc/server/endpoint.h"
 #include "rpc/server/permit.h"
 #include "rpc/server/send.h"
+#include "rpc/transport/checksum.h"
 #include "rpc/transport/tls_clients.h"
 
 #include <stdio.h>
@@ -242,6 +243,19 @@ static bool refuse_if_large(struct rpc_call *call) {
     return true;
 }
 
+/* The member that forwarded the request sends it again. */
+static bool refuse_if_corrupt(struct rpc_call *call) {
+    struct bytes checksum = rpc__checksum_find(&call->metadata);
+    if (checksum.data == NULL || rpc__checksum_matches(checksum, rpc__call_body(call)))
+        return false;
+    char address[NODE_CLIENT_BYTES_MAX];
+    rpc__call_address(call, address);
+    rpc__checksum_report(address);
+    rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE,
+                     "the request was corrupted on its way to the leader: retry it");
+    return true;
+}
+
 static struct rpc__error check_row(const struct rpc_call *call) {
     const struct rpc__method *method = call->method;
     const struct rpc__api *api = rpc__api(call);
@@ -265,7 +279,7 @@ static bool refuse_by_row(struct rpc_call *call) {
         call->spared_by = rpc__tls_client_spared_by(call->client);
     struct rpc__error error = check_row(call);
     if (error.code == GRPC_STATUS_OK)
-        return refuse_if_large(call);
+        return refuse_if_large(call) || refuse_if_corrupt(call);
     rpc__call_refuse(call, error.code, error.detail);
     return true;
 }

@@ -4,6 +4,7 @@
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/send.h"
+#include "rpc/transport/checksum.h"
 
 /* Returns the number of marks. The caller releases their values. */
 static size_t mark_as_forwarded(const char *ticket, grpc_metadata ret_marks[static 2]) {
@@ -23,6 +24,7 @@ enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
         return STATUS_INVALID;
     grpc_metadata marks[RPC__CLIENT_METADATA_MAX];
     size_t count = mark_as_forwarded(ticket, marks);
+    marks[count++] = rpc__checksum_metadata(rpc__call_body(call));
     if (rpc__caller_sign(call, caller))
         marks[count++] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__CALLER),
                                          .value = grpc_slice_from_copied_string(caller)};
