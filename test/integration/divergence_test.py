@@ -9,7 +9,7 @@ import urllib.request
 
 from support import bulk, exits, expect, main, test
 from support.backup import Archive, wait_until_stored
-from support.client import insist
+from support.client import CallFailed, insist
 from support.cluster import STEADY
 from support.divergence import (
     CLUSTER_ALERT,
@@ -23,6 +23,7 @@ from support.divergence import (
     repair_member,
     run_advised,
 )
+from support.proto import etcd_kv
 from support.story import wait_until
 
 SHORT_LOG = {"LOG_KEEP_ENTRIES": 10, "STATE_FLUSH_MS": 50}
@@ -75,6 +76,70 @@ def a_bit_flip_in_an_entry_or_a_forwarded_put_changes_no_data(story):
     expect("checksum mismatch" not in leader.log())
     expect_harmless_bit_flip(cluster, follower, leader, lambda: follower.client().put("config", VALUE))
     expect_value(cluster)
+
+
+@test
+def a_bit_flip_in_a_large_forwarded_put_changes_no_data(story):
+    """Such a request travels as a call of its own."""
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.leader()
+    client, value = cluster.others(leader)[0].client(), VALUE.encode() * 140_000
+    bulk.call(client, "Put", key=b"large", value=value)
+    expect("checksum mismatch" not in leader.log())
+    expect_harmless_bit_flip(cluster, cluster.others(leader)[0], leader,
+                             lambda: bulk.call(client, "Put", key=b"large", value=value))
+    expect(bulk.call(client, "Range", key=b"large").kvs[0].value == value)
+
+
+def expect_right_reads(story, node):
+    client, value = node.client(), VALUE.encode()
+    for is_stale in (False, True):
+        expect(client.get("config", stale=is_stale).value == value)
+        expect([item.value for item in client.scan(prefix=b"config", stale=is_stale).items] == [value])
+        read = {"key": b"config", "serializable": is_stale}
+        expect(bulk.call(client, "Range", **read).kvs[0].value == value)
+        [response] = bulk.call(client, "Txn", success=[{"request_range": read}]).responses
+        expect(response.response_range.kvs[0].value == value)
+        stream = client.channel.unary_stream("/etcdserverpb.KV/RangeStream")
+        expect(value in b"".join(stream(etcd_kv.RangeRequest(**read).SerializeToString())))
+    expect((done := story.cli("du", "-addr", node.address)).status == 0, done)
+
+
+def expect_refusal(call):
+    try:
+        call()
+    except CallFailed as failed:
+        expect("differs from that of a majority" in failed.detail, failed)
+    else:
+        expect(False, "it was served")
+
+
+@test
+def a_diverged_follower_serves_none_of_its_data_and_keeps_its_vote(story):
+    cluster = story.cluster(3, **STEADY, DEBUG_KEYS="on").start()
+    leader = cluster.leader()
+    odd, other = cluster.others(leader)
+    watch = bulk.watch(story, odd)
+    garble_put(story, cluster, {odd: WRONG_VALUE})
+    expect_reported(story, cluster, odd)
+    expect_right_reads(story, odd)
+    expect_refusal(watch.next)
+    expect(VALUE in (done := story.cli("history", "config", "-addr", odd.address)).out, done)
+    for path in ("/debug/keys", "/debug/data?view=values", "/debug/data?view=versions&prefix=config"):
+        expect(odd.http(path)[0] == 503 and other.http(path)[0] == 200, path)
+    expect("use another member" in odd.http("/debug/data?view=tree")[1])
+    path = story.directory / "saved.snap"
+    expect((done := story.cli("snapshot", "save", path, "-addr", odd.address)).status == 0, done)
+    expect(VALUE.encode() in path.read_bytes())
+
+    other.terminate()
+    odd.put("later", "1")
+    expect_right_reads(story, odd)
+    leader.kill()
+    odd.wait_for_status(lambda status: not status.leader_id, 60, "that the leader is lost")
+    odd.wait_for_report()
+    done = story.cli("get", "config", "-consistency", "stale", "-addr", odd.address, "-timeout", "1s")
+    expect(done.status == 4 and WRONG_VALUE not in done.out, done)
 
 
 @test

@@ -19,7 +19,8 @@ struct search {
     struct cli_snapshot_source best;
     const char *asked; /* the last address asked, with its outcome below */
     struct rpc_outcome outcome;
-    bool may_improve; /* a failure in this round may be temporary */
+    bool may_improve;               /* a failure in this round may be temporary */
+    char leader[ADDRESS_BYTES_MAX]; /* as a diverged follower names it; empty: none does */
 };
 
 static void note(struct search *search, const struct node_status *status, const char *route) {
@@ -35,15 +36,28 @@ static void note(struct search *search, const struct node_status *status, const 
         best->last_index = status->last_index;
 }
 
+/* A diverged member sends no snapshot. If it leads, it is about to transfer its leadership. */
+static void note_diverged(struct search *search, const struct node_status *status) {
+    if (status->role == NODE_LEADER || status->leader_address[0] == '\0')
+        search->may_improve = true;
+    else
+        snprintf(search->leader, sizeof search->leader, "%s", status->leader_address);
+    search->outcome = (struct rpc_outcome){
+        .code = RPC_UNAVAILABLE,
+        .detail = "this member's data differs from that of a majority: use another member"};
+}
+
 static void ask_one(struct search *search, struct cli_caller *caller, size_t index) {
     struct cli_probe probe = {.is_status_only = search->flags.is_stale};
     cli_caller_ask(caller, index, cli_probe_attempt, &probe, &search->outcome);
     search->may_improve |= cli_probe_exit(&search->outcome) == CLI_EXIT_UNAVAILABLE;
-    if (probe.has_status && (probe.status.cluster_id != 0 || search->best.address[0] == '\0'))
+    if (probe.has_status && probe.status.comparison.is_diverged)
+        note_diverged(search, &probe.status);
+    else if (probe.has_status && (probe.status.cluster_id != 0 || search->best.address[0] == '\0'))
         note(search, &probe.status, cli_pool_route(cli_caller_probes(caller, index))->ip);
 }
 
-static void ask_each(struct search *search, const struct cli_caller *addresses) {
+static void ask_addresses(struct search *search, const struct cli_caller *addresses) {
     struct cli_caller *caller = cli_caller_new_beside(addresses, &search->flags);
     CHECK(caller != NULL); /* the same addresses were valid before */
     search->may_improve = false;
@@ -54,6 +68,25 @@ static void ask_each(struct search *search, const struct cli_caller *addresses) 
         while (!search->best.is_current && cli_pool_skip(cli_caller_probes(caller, i)));
     }
     cli_caller_free(caller);
+}
+
+static void ask_leader(struct search *search, const struct cli_caller *addresses) {
+    struct search second = {.flags = search->flags, .asked = search->leader};
+    second.flags.addresses = search->leader;
+    struct cli_caller *caller = cli_caller_new_beside(addresses, &second.flags);
+    if (caller == NULL)
+        return;
+    ask_one(&second, caller, 0);
+    cli_caller_free(caller);
+    search->best = second.best;
+    search->may_improve |= second.may_improve;
+}
+
+/* Without another source, a diverged member's leader is asked, as it is for that member's reads. */
+static void ask_each(struct search *search, const struct cli_caller *addresses) {
+    ask_addresses(search, addresses);
+    if (search->best.address[0] == '\0' && search->leader[0] != '\0')
+        ask_leader(search, addresses);
 }
 
 static bool is_settled(const struct search *search) {
