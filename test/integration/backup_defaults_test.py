@@ -5,11 +5,13 @@ import re
 import shutil
 
 from support import expect, main, test
-from support.backup import Archive, wait_until_stored
+from support.backup import KEY, Archive, wait_until_stored
 from support.cluster import STEADY
-from support.restores import BRISK, JUMP, expect_restored, follow_advice, lose, wait_for_reason, write
+from support.keyed import OLD, Nodes, ask, launch
+from support.restores import BRISK, JUMP, RESTORE_S, expect_restored, follow_advice, lose, wait_for_reason, write
 from support.s3 import Bucket
 from support.shell import ERROR, USAGE, Shell
+from support.story import wait_until
 
 offline = Shell("")
 
@@ -26,6 +28,26 @@ def blank_nodes_wait_beside_their_backup_until_it_is_restored_as_advised(story):
     expect(story.cli("status", "-all", "-o", "json", "-addr", cluster["a"].address).status == 0, "fly.sh needs it")
     follow_advice(story, cluster["c"], "backup failover")
     expect(expect_restored(list(cluster), "saved") != old)
+
+
+@test
+def a_secure_cluster_returns_with_all_voters_after_that_one_command(story):
+    nodes = Nodes(story, 3, CLUSTER_KEY=OLD, BACKUP_KEY=KEY, INITIAL_ROOT_PASSWORD="secret", BCRYPT_COST=4,
+                  **Bucket(story).settings, **BRISK).start()
+
+    def run(node, line):
+        done = ask(story, node, OLD, *line.split(), "-timeout", "60s")
+        expect(done.status == 0, line, done)
+        return done.out
+    run(nodes[0], "put key saved")
+    run(nodes[0], "backup now")
+    lose(*nodes)
+    for node in nodes:
+        launch(node)
+    follow_advice(story, nodes[0], "backup failover")
+    wait_until(lambda: all("msg=members count=3" in node.log() for node in nodes), RESTORE_S, "three members")
+    wait_until(lambda: "learner" not in run(nodes[0], "members"), 60, "three voters")
+    expect(all(run(node, "get key") == "saved" for node in nodes))
 
 
 @test

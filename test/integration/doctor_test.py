@@ -105,7 +105,7 @@ def it_reports_a_failing_backup_and_two_clusters(story):
 def a_bundle_has_no_secret_key_or_value(story):
     bucket = Bucket(story)
     server = story.server(CLUSTER_KEY=CLUSTER_KEY, BACKUP_KEY_FILE=BACKUP_KEY, DEBUG_KEYS="on", DEBUG_PAGES="on",
-                          LOG_LEVEL="debug", BCRYPT_COST=4, **bucket.settings).launch()
+                          LOG_LEVEL="debug", BCRYPT_COST=4, BACKUP_RESTORE="off", **bucket.settings).launch()
     wait_until(server.is_serving, 30, "that it listens")
     keyed = {"PHALANX_CLUSTER_KEY": CLUSTER_KEY, "PHALANX_ADDR": server.address}
 
