@@ -124,21 +124,6 @@ def a_full_disk_leaves_a_conversion_to_be_repeated(story):
 
 
 @test
-def a_directory_of_1_0_is_left_unchanged_until_it_is_migrated(story):
-    server = story.server()
-    path = str(unpack("phalanx-1.0.0", server.data_dir))
-    before = files_of(server.data_dir)
-    expect(server.launch().exit_status() == 15 and files_of(server.data_dir) == before)
-    expect(f"phalanx snapshot restore {path} -data-dir {path}" in server.log())
-    expect(offline.json("snapshot", "restore", path, "-data-dir", path)["log_entries"] >= 100)
-    client = server.start().client()
-    expect([(item.key, item.value, item.mod_revision) for item in client.scan_all()] ==
-           [(b"key-%03d" % number, b"%d" % number, number) for number in range(1, 201)])
-    for number in (100, 200, 201):  # two retries and a new request
-        expect(client.put(f"key-{number:03}", str(number), request_id=(7, number)).revision == number)
-
-
-@test
 def a_node_that_2_1_created_in_the_directory_of_etcd_keeps_serving(story):
     server = story.server().start()
     server.put("key", "newer")

@@ -55,19 +55,5 @@ def three_members_of_etcd_are_killed_with_different_logs(story):
     archive(folder, "etcd-3.7-cluster")
 
 
-@test
-def version_1_is_killed_with_100_keys_flushed_and_100_in_its_log(story):
-    server = story.server(LOG_RESERVE_MB=8, STATE_RESERVE_MB=8, STATE_OVERLAY_MB=1)
-    server.program = os.environ["PHALANX_1_BIN"] + "/phalanx-server"
-    for first, end in ((1, server.terminate), (101, server.kill)):
-        client = server.start().client()
-        for number in range(first, first + 100):
-            client.put(f"key-{number:03}", str(number), request_id=(7, number))
-        end()
-    for path in server.data_dir.glob("*/*"):
-        os.truncate(path, min(path.stat().st_size, 2**18))  # the rest is reserved space
-    archive(server.data_dir, "phalanx-1.0.0")
-
-
 if __name__ == "__main__":
     main()

@@ -1,5 +1,6 @@
 """Kills programs at chosen system calls."""
 
+import collections
 import contextlib
 import itertools
 import subprocess
@@ -9,6 +10,8 @@ from support.exits import is_crash
 from support.server import require_strace
 from support.shell import Shell
 from support.story import expect, patient, wait_until
+
+Kill = collections.namedtuple("Kill", "server count")  # with the number of its acknowledged puts
 
 
 def _strace(system_call, number, fault):
@@ -36,18 +39,22 @@ def _write_until_flushed(server):
     return count
 
 
-def recover_after_each_sync(story, program):
-    """A node dies at each transaction of a large flush in turn. Its directory has every write."""
+def killed_during_a_flush(story, **settings):
+    """Nodes that die at each transaction of a large flush in turn. The last one survives the flush."""
     for number in itertools.count(1):
-        server = story.server(STATE_DIRTY_MB=1)
-        server.program = program
+        server = story.server(STATE_DIRTY_MB=1, **settings)
         state = server.data_dir / "state/data.mdb"
         server.launch(under=[*_strace("fdatasync", number, "signal=KILL"), "-D", "-P", state])
         wait_until(lambda s=server: s.is_serving() or not s.is_running(), 20, "its start")
         count = _write_until_flushed(server)
         status = server.exit_status()
-        found = Shell("").json("snapshot", "inspect", str(server.data_dir))
-        expect(found["key_count"] in (count, count + 1), number, count, found)
+        yield Kill(server, count)
         if status == 0:
             expect(number > 3, "the flush had too few transactions")
             return
+
+
+def expect_every_write(directory, count):
+    """The put that was in flight may be there too."""
+    found = Shell("").json("snapshot", "inspect", str(directory))
+    expect(found["key_count"] in (count, count + 1), directory, count, found)
