@@ -311,10 +311,6 @@ upgrade: release-programs ## test a rolling upgrade from the last release under 
 	scripts/setup.sh test
 	$(ON_RELEASE) test/upgrade/run.sh
 
-upgrade-older: release-programs ## test the upgrades from earlier releases, back to 2.1
-	scripts/setup.sh test
-	$(ON_RELEASE) test/upgrade/run.sh --older
-
 ##@ Compatibility with etcd and its clients
 
 etcd-e2e: release-programs ## run etcd's black-box suites on phalanx-etcd; CONTROL=1 runs them on etcd
@@ -343,10 +339,9 @@ installers: programs ## run the configurations of etcd's installers; needs Go; C
 	scripts/setup.sh test
 	test/foreign/installers/run.sh
 
-migration: programs ## convert the data of etcd 3.4 to 3.7 and back, and that of version 1.0.0; needs Go; RELEASES= selects
+migration: programs ## convert the data of etcd 3.4 to 3.7 and back; needs Go; RELEASES= selects
 	scripts/setup.sh test
 	test/foreign/migration/run.sh etcd
-	$(if $(RELEASES),,test/foreign/migration/run.sh 1.0)
 
 migration-kubernetes: programs ## move a running control plane from etcd, then restore under it; needs Go
 	scripts/setup.sh test

@@ -9,7 +9,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 rows=$(printf '%s\n' "$@")
 unprivileged_rows='sim|fuzz|asan|stress|plants|model'
 docker_rows='containers.*|kubelet.*|release-gate'
-history_rows='upgrade.*|mesh.*|systemd'
+history_rows='upgrade|mesh.*|systemd'
 status=0
 
 report() { # problem...
@@ -35,7 +35,7 @@ check_root() {
 
 check_history() {
     [ "$(git rev-parse --is-shallow-repository)" = false ] ||
-        report "the upgrade tests build earlier releases, but this clone is shallow; run \`git fetch --unshallow\`"
+        report "the upgrade tests build the previous release, but this clone is shallow; run \`git fetch --unshallow\`"
 }
 
 check_space() { # folder GiB

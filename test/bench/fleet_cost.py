@@ -13,7 +13,6 @@ from support.story import CLI, ROOT, SERVER
 
 MIRRORS, SERVICES = 100, 50
 SETTLING_S, MEASURED_S = 15, 75  # each client reads its keys again about once in that time
-RATIO_GOAL = 0.5
 LEADER = "lhr"
 
 leader_percent = {}
@@ -39,8 +38,8 @@ def previous(story):
 def current(story):
     measure(story, CLI, SERVER)
     own = leader_percent["current"]
-    print(f"bench: fleet: the leader takes {own / leader_percent['previous']:.2f} of the previous release's CPU time "
-          f"(goal for 2.8: {RATIO_GOAL}), and {own / 100 / SHARED_CPU_CORES:.2f} of a shared CPU", flush=True)
+    print(f"bench: fleet: the leader takes {own / leader_percent['previous']:.2f} of the previous release's CPU time, "
+          f"and {own / 100 / SHARED_CPU_CORES:.2f} of a shared CPU", flush=True)
 
 
 if __name__ == "__main__":

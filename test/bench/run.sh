@@ -57,8 +57,7 @@
 #                The last one takes ten minutes. Only when asked for
 #   values       the same with values of BENCH_VALUES="100 1000 10000 100000 1000000" bytes, and at most
 #                1 GB of them. Only when asked for
-#   value-cost   three nodes: peak memory by value size, and CPU time per put of 100 kB relative to
-#                BENCH_BASELINE, the bin folder of the same kind of build of 2.5.0
+#   value-cost   three nodes: peak memory by value size
 #   pipeline     three nodes: puts and gets through KVService.Pipeline beside unary calls
 #   large-values three members with BENCH_LARGE_VALUES_MB=12000 each, and a quarter of that as memory,
 #                beside etcd: throughput, compaction, defragmentation, power loss and replacement.

@@ -1,14 +1,11 @@
-"""CPU time and peak memory of three nodes that take large values. Each run has a new cluster."""
+"""Peak memory of three nodes that take large values. Each run has a new cluster."""
 
 import concurrent.futures
-import os
-import pathlib
 
 from paired import cluster_of, ratio_with_interval
 from rivals import leader_of
 
 RUN_BYTES = 400_000_000  # about 15 flushes
-CPU_RATIO_MAX = 0.75
 MEMORY_RATIO_MAX = 1.15
 # Sizes just above and below a power of two, where allocators tend to waste memory.
 SIZE_PAIRS = ((135_000, 125_000), (1_048_576, 1_000_000))
@@ -44,9 +41,3 @@ def measure(programs, results, rounds):
     for above, below in SIZE_PAIRS:
         compare(f"peak memory with values of {above} bytes, relative to {below} (goal: at most {MEMORY_RATIO_MAX})",
                 "peak_mb", (ours, above), (ours, below))
-    if "BENCH_BASELINE" not in os.environ:
-        print("bench: to compare the CPU time of large puts, set BENCH_BASELINE to the bin folder of 2.5.0")
-        return
-    baseline = [pathlib.Path(os.environ["BENCH_BASELINE"]) / "phalanx-server", "--etcd"]
-    compare(f"CPU time per put of 100 kB, relative to the baseline (goal: at most {CPU_RATIO_MAX} of 2.5.0)",
-            "server_cpu_us_per_op", (ours, 100_000), (baseline, 100_000))

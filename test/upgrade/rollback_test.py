@@ -1,6 +1,6 @@
 """A secure cluster with a backup goes to this version, back, and forward again, as docs/upgrades.md says.
 
-run.sh builds the earlier server, of 2.5 or later, and names it in PHALANX_PREVIOUS."""
+run.sh builds the previous server, and names it in PHALANX_PREVIOUS."""
 
 import json
 import os
