@@ -8,10 +8,29 @@ from support.as_etcd import request
 from support.etcd_member import CONTROL, Member, bootstrap, grow, initial_cluster, skip_on_etcd
 from support.scene import ask
 from support.server import with_fault
+from support.shell import Shell
 from support.story import wait_until
 
 EXIT_REMOVED = 0 if CONTROL else 10
 LONGEST_HOST = ".".join(["a" * 63] * 3 + ["b" * 51, "localhost"])
+
+
+@test
+def a_member_that_has_not_started_changes_no_write(story):
+    """As kubeadm adds a second control plane."""
+    skip_on_etcd("it keeps no origins")
+    (a,) = bootstrap(Member(story, "a", max_request_bytes=2_000_000))
+    a.member("Add", peerURLs=Member(story, "b").peer_urls(), isLearner=True)
+    messages = proto.cluster
+    wait_until(lambda: len(a.client().call("phalanx.v1.ClusterService/GetReport", messages.GetReportRequest(),
+                                           messages.GetReportResponse).members) == 2, 60, "a report with b")
+    sh = Shell(a.address)
+    sh.ok("put", "key", "value", "-timeout", "60s")
+    (change,) = sh.ok("history", "key", "-origin", "-timeout", "60s").splitlines()
+    expect(b"unknown" not in change and b"127.0.0.1" in change, change)
+    expect(sh.ok("get", "key", "-time", "now", "-timeout", "60s") == b"value")
+    large = ask(a.client(), f'KV/Put key:"large" value:"{"v" * 1_800_000}"')
+    expect(large.startswith("header"), large)
 
 
 def lose_a_member_once_the_third(story, has_joined):
