@@ -32,8 +32,7 @@ struct rpc_answer_handlers forwarder_answer_handlers(struct forwarder *forwarder
 /* Forward a request over the link to the leader; NULL: there is none. Either the client gets its
  * response, or the request comes back through the event queue a little later. In that case it can
  * be sent again without harm, and there may be another leader by then. It leaves with
- * forwarder_flush(), in one message with the others. `address` serves for leaders of a version
- * before 2.1, and for large requests. */
+ * forwarder_flush(), in one message with the others. `address` serves for large requests. */
 void forwarder_send(struct forwarder *forwarder, struct replica_request *request,
                     struct rpc_link *link, const char *address);
 void forwarder_flush(struct forwarder *forwarder);

@@ -82,7 +82,7 @@ struct rpc_hello {
     char http_address[ADDRESS_BYTES_MAX];
     char region[NAME_BYTES_MAX];
     bool is_blank;
-    /* Nodes before 2.3 send none of these four, and no signature covers them. */
+    /* No signature covers these four. */
     uint32_t objection;       /* to the receiver's start: enum handshake_objection */
     bool is_asking;           /* the sender still waits for objections to its own start */
     uint64_t last_index;      /* of the sender's log, when it started */
@@ -154,8 +154,7 @@ MUST_USE enum status rpc_link_send_bytes(struct rpc_link *link, enum rpc_bytes_k
  * left of the caller's time. `call` stays the holder's, and may be answered before that. Any
  * thread.
  *
- * STATUS_UNSUPPORTED  the other node is of a version before 2.1, or the request is too large for a
- *                     link: rpc_client_forward().
+ * STATUS_UNSUPPORTED  the request is too large for a link: rpc_client_forward().
  * STATUS_INVALID      it is a question of this server itself, about a caller's rights.
  * STATUS_OVERLOAD, STATUS_UNAVAILABLE, STATUS_NO_MEMORY  it was not sent. */
 struct rpc_call;

@@ -46,7 +46,6 @@ struct rpc__frame {
     union {
         struct {
             uint32_t protocol_version; /* another than ours: only its refusal was read */
-            bool takes_requests;
             struct rpc_hello hello;
         };
         struct raft_message message;

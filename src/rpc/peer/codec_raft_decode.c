@@ -60,7 +60,6 @@ static void take_frame(struct rpc__map *m, phalanx_v1_Frame *message, struct rpc
     case phalanx_v1_Frame_kind_hello:
         frame->kind = RPC__FRAME_HELLO;
         frame->protocol_version = phalanx_v1_Hello_protocol_version(RPC__GET(Frame, hello));
-        frame->takes_requests = phalanx_v1_Hello_takes_requests(RPC__GET(Frame, hello));
         frame->hello = (struct rpc_hello){0};
         RPC__MAP_CHILD(Frame, hello, rpc__map_hello, &frame->hello);
         return;

@@ -82,8 +82,7 @@ struct rpc_link {
     atomic_uint refs;                /* the room's, the holder's, one for each packet */
     struct rpc__linked_node node;    /* listed while the link is up */
     _Atomic(void *) user;
-    atomic_bool is_known;       /* it has said hello, and is not being closed */
-    atomic_bool takes_requests; /* as its hello says */
+    atomic_bool is_known; /* it has said hello, and is not being closed */
     atomic_bool lacks_bbr;
     atomic_size_t large_asked_count; /* of the requests in `asked` */
     _Atomic uint64_t asked_total;

@@ -67,10 +67,8 @@ enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call, uint6
                              void *tag) {
     if (call->method->path == NULL)
         return STATUS_INVALID;
-    if (!atomic_load(&link->takes_requests))
-        return STATUS_UNSUPPORTED;
     if (call->message_bytes > RAFT_APPEND_BYTES_MAX)
-        return STATUS_UNSUPPORTED; /* it would delay heartbeats, and end a link to version 2.1 */
+        return STATUS_UNSUPPORTED; /* it would delay heartbeats */
     struct rpc__asked *asked = calloc(1, sizeof *asked);
     if (asked == NULL)
         return STATUS_NO_MEMORY;

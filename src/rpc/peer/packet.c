@@ -121,7 +121,6 @@ static void take_hello(struct rpc_link *link, const struct rpc__frame *frame) {
         return;
     }
     atomic_store(&link->is_known, !is_refusal);
-    atomic_store(&link->takes_requests, frame->takes_requests);
     if (link->dial == NULL && !is_refusal)
         rpc__exchange_known(link);
     handlers->links.on_link_hello(handlers->links.context, link, &frame->hello);

@@ -18,9 +18,9 @@
 /* Only `is_trusted` changes while it is listed. */
 struct rpc__linked_node {
     LIST_ENTRY(rpc__linked_node) place;
-    atomic_bool is_trusted;           /* rpc_link_trust() */
-    int64_t auth_revision;            /* auth_enabled_revision() when the link opened */
-    char ticket[RPC__TICKET_LEN + 1]; /* empty: it runs a version before 2.2 */
+    atomic_bool is_trusted; /* rpc_link_trust() */
+    int64_t auth_revision;  /* auth_enabled_revision() when the link opened */
+    char ticket[RPC__TICKET_LEN + 1];
 };
 
 struct rpc__linked_nodes {
@@ -36,7 +36,7 @@ void rpc__linked_nodes_close(struct rpc__linked_nodes *nodes);
 void rpc__linked_nodes_add(struct rpc__linked_nodes *nodes, struct rpc__linked_node *node);
 void rpc__linked_nodes_remove(struct rpc__linked_nodes *nodes, struct rpc__linked_node *node);
 
-/* Whether any trusted node has this ticket, which may be empty. */
+/* Whether any trusted node has this ticket. */
 bool rpc__linked_nodes_have_ticket(struct rpc__linked_nodes *nodes, struct bytes ticket);
 /* The highest `auth_revision` of the trusted nodes, or 0. */
 int64_t rpc__linked_nodes_auth_revision(struct rpc__linked_nodes *nodes);

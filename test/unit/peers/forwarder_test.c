@@ -1,6 +1,6 @@
 /* Forwarded requests, with real servers on this host's loopback: the test is the loop of a
- * follower, and the leader does as it is told. Each story is told twice, with a leader that takes
- * requests over links, and with one of a version before 2.1, which wants a call for each. */
+ * follower, and the leader does as it is told. Each story is told twice, with small requests, which
+ * take the link, and with large ones, each of which takes a call of its own. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -109,7 +109,7 @@ static struct {
     struct rpc_dial *dial;
     _Atomic(struct rpc_link *) link; /* to the leader */
     atomic_bool is_leader_known;     /* it has said hello over the link */
-    bool is_leader_old;
+    struct bytes value;              /* of the puts */
 } world;
 
 static struct rpc_call *call_of(struct replica_request *request) {
@@ -132,8 +132,7 @@ static enum status follower_asked(void *context, struct rpc_call *rpc,
 static void leader_up(void *context, struct rpc_link *link) {
     (void)context;
     const struct rpc_hello hello = {.sender = 2};
-    if (!world.is_leader_old)
-        assert_int_equal(rpc_link_send_hello(link, &hello), STATUS_OK);
+    assert_int_equal(rpc_link_send_hello(link, &hello), STATUS_OK);
 }
 
 static void follower_up(void *context, struct rpc_link *link) {
@@ -157,14 +156,14 @@ static void link_down(void *context, struct rpc_link *link) {
     rpc_link_release(link);
 }
 
-/* Dials the leader, and waits until it is known what it takes. */
+/* Dials the leader, and waits for its hello. */
 static void connect(void) {
     const struct rpc_dial_config config = {.address = world.leader_address,
                                            .keepalive_ms = PATIENCE_MS,
                                            .keepalive_timeout_ms = PATIENCE_MS};
     uint64_t end_ms = clock_ms() + PATIENCE_MS;
     assert_int_equal(rpc_dial_new(world.follows, &config, &world.dial), STATUS_OK);
-    while (!atomic_load(&world.link) || (!world.is_leader_old && !world.is_leader_known)) {
+    while (!atomic_load(&world.link) || !world.is_leader_known) {
         assert_true(clock_ms() < end_ms);
         usleep(1000);
     }
@@ -183,11 +182,12 @@ static struct rpc_server *server_new(struct rpc_handlers handlers, char ret_addr
     return server;
 }
 
-static int set_up(bool is_leader_old) {
+static int set_up(size_t value_bytes) {
+    static const uint8_t zeros[RAFT_APPEND_BYTES_MAX];
     char address[64];
     world.link = NULL;
     world.is_leader_known = false;
-    world.is_leader_old = is_leader_old;
+    world.value = bytes_of(zeros, value_bytes);
     leader.response = (struct kv_response){.revision = 5};
     leader.asked_count = leader.forwarded_count = 0;
     event_queue_init(&world.event_queue);
@@ -210,14 +210,14 @@ static int set_up(bool is_leader_old) {
     return rpc_client_new_on(world.queue, address, &world.client);
 }
 
-static int set_up_new(void **state) {
+static int set_up_small(void **state) {
     (void)state;
-    return set_up(false);
+    return set_up(1);
 }
 
-static int set_up_old(void **state) {
+static int set_up_large(void **state) {
     (void)state;
-    return set_up(true);
+    return set_up(RAFT_APPEND_BYTES_MAX);
 }
 
 static int tear_down(void **state) {
@@ -237,14 +237,14 @@ static int tear_down(void **state) {
 static void client_asks(enum kv_operation operation) {
     struct kv_request request = {.operation = operation,
                                  .key = bytes_of_text("k"),
-                                 .value = bytes_of_text("v")};
+                                 .value = world.value};
     assert_int_equal(rpc_client_start(world.client, &request, PATIENCE_MS, NULL), STATUS_OK);
 }
 
 static void client_puts_with_a_request_id(void) {
     struct kv_request request = {.operation = KV_PUT,
                                  .key = bytes_of_text("k"),
-                                 .value = bytes_of_text("v"),
+                                 .value = world.value,
                                  .has_request_id = true,
                                  .client_id = 7,
                                  .sequence = 1};
@@ -458,21 +458,20 @@ static int tear_down_all(void **state) {
     return 0;
 }
 
-/* Each with a leader of this version, and with an older one. */
+#define SMALL_TEST(name) cmocka_unit_test_setup_teardown(name, set_up_small, tear_down)
 #define FORWARDER_TEST(name) \
-    cmocka_unit_test_setup_teardown(name, set_up_new, tear_down), \
-        cmocka_unit_test_setup_teardown(name, set_up_old, tear_down)
+    SMALL_TEST(name), cmocka_unit_test_setup_teardown(name, set_up_large, tear_down)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         FORWARDER_TEST(brings_the_leader_s_answer),
-        FORWARDER_TEST(brings_a_large_answer_whole),
+        SMALL_TEST(brings_a_large_answer_whole),
         FORWARDER_TEST(brings_the_leader_s_refusal_unchanged),
         FORWARDER_TEST(a_write_that_the_leader_did_not_take_comes_back),
         FORWARDER_TEST(a_write_that_the_leader_may_have_taken_does_not),
         FORWARDER_TEST(a_write_with_a_request_id_comes_back_in_any_case),
         FORWARDER_TEST(what_one_leader_refuses_another_may_have_taken),
-        FORWARDER_TEST(a_read_comes_back_in_any_case),
+        SMALL_TEST(a_read_comes_back_in_any_case),
         FORWARDER_TEST(comes_back_when_there_is_no_way_to_the_leader),
         FORWARDER_TEST(is_busy_while_the_leader_thinks),
         FORWARDER_TEST(what_is_under_way_at_its_end_may_have_happened),
