@@ -70,7 +70,6 @@ static void fill_demand(struct server *s, uint64_t elapsed_ms, struct node_diges
     const struct rpc_demand was = s->reporter.demand;
     struct rpc_demand is;
     rpc_server_read_demand(s->rpc, &is);
-    self->has_demand = true;
     self->demand = (struct node_demand){
         .writes_per_1000s = (is.writes - was.writes) * 1000000 / elapsed_ms,
         .reads_per_1000s = (is.reads - was.reads) * 1000000 / elapsed_ms,

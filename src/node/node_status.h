@@ -26,8 +26,7 @@ struct node_watches {
     uint64_t events_total; /* sent since the start */
 };
 
-/* A member's space, as its digest reports it. Versions before 2.7 read every value except 0 as a
- * full disk, and compact for that too. */
+/* A member's space, as its digest reports it. */
 enum node_space {
     NODE_SPACE_LEFT = 0,
     NODE_SPACE_FULL = 1,

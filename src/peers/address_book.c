@@ -15,7 +15,7 @@
  *   u64  nonce of the newest start
  *   u8   length of the name, and the name
  *   u8   length of the address, and the address; empty if it is longer than 255 bytes
- *   u64  its held index (handshake.h); missing before version 2.3, which ignores it
+ *   u64  its held index (handshake.h); missing before version 2.3
  *   u64  nonce of the start that held that index; likewise missing before version 2.7 */
 #define NOTE_PREFIX "peer/"
 #define NOTE_VERSION 1

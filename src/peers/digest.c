@@ -70,8 +70,6 @@ static void get_archive(struct wire_reader *r, struct node_archive *archive) {
     archive->from_ms = wire_get_u64(r);
     archive->until_ms = wire_get_u64(r);
     archive->lag_ms = wire_get_u64(r);
-    if (r->len == 0) /* before 2.3 */
-        return;
     archive->has_settings = wire_get_u8(r) != 0;
     archive->writer = wire_get_u32(r);
     archive->destination = wire_get_u64(r);
@@ -105,16 +103,14 @@ size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t cap
         wire_put_u64(&w, digest->trips[i].identity);
         wire_put_u64(&w, digest->trips[i].us);
     }
-    if (digest->has_demand) {
-        put_numbers(&w, digest, demand, COUNT(demand));
-        put_numbers(&w, digest, resources, COUNT(resources));
-        if (digest->archive.is_enabled)
-            put_archive(&w, &digest->archive);
-        if (digest->can_defragment || digest->state_disk_bytes > 0)
-            wire_put_u8(&w, digest->can_defragment);
-        if (digest->state_disk_bytes > 0)
-            wire_put_u64(&w, digest->state_disk_bytes);
-    }
+    put_numbers(&w, digest, demand, COUNT(demand));
+    put_numbers(&w, digest, resources, COUNT(resources));
+    if (digest->archive.is_enabled)
+        put_archive(&w, &digest->archive);
+    if (digest->can_defragment || digest->state_disk_bytes > 0)
+        wire_put_u8(&w, digest->can_defragment);
+    if (digest->state_disk_bytes > 0)
+        wire_put_u64(&w, digest->state_disk_bytes);
     CHECK(!w.has_failed);
     return w.len;
 }
@@ -134,8 +130,7 @@ static void get_trips(struct wire_reader *r, struct node_digest *digest) {
 
 enum status digest_decode(struct bytes bytes, struct node_digest *ret_digest) {
     struct wire_reader r = wire_reader_of(bytes);
-    struct node_digest digest = {.resources = NODE_RESOURCES_UNKNOWN,
-                                 .errors_per_1000s = NODE_UNKNOWN};
+    struct node_digest digest = {0};
     wire_get_text(&r, digest.version, sizeof digest.version);
     wire_get_text(&r, digest.region, sizeof digest.region);
     wire_get_text(&r, digest.http_address, sizeof digest.http_address);
@@ -146,11 +141,8 @@ enum status digest_decode(struct bytes bytes, struct node_digest *ret_digest) {
     digest.disk_is_full = space != NODE_SPACE_LEFT && !digest.needs_compaction;
     get_numbers(&r, &digest, basics, COUNT(basics));
     get_trips(&r, &digest);
-    digest.has_demand = !r.has_failed && r.len > 0;
-    if (digest.has_demand)
-        get_numbers(&r, &digest, demand, COUNT(demand));
-    if (!r.has_failed && r.len > 0)
-        get_numbers(&r, &digest, resources, COUNT(resources));
+    get_numbers(&r, &digest, demand, COUNT(demand));
+    get_numbers(&r, &digest, resources, COUNT(resources));
     if (r.len >= ARCHIVE_BYTES)
         get_archive(&r, &digest.archive);
     digest.can_defragment = r.len > 0 && wire_get_u8(&r) != 0;

@@ -8,8 +8,8 @@
 #include "node/node_report.h"
 
 /* Little-endian, in the order of digest.c; each text is a u8 length and its bytes. A later version
- * only appends fields. A reader takes the fields it knows, and those that an older version did not
- * send are 0, or NODE_UNKNOWN where node_report.h says so. */
+ * only appends fields, and a reader takes those that it knows. The archive and the two fields after
+ * it are optional. */
 #define DIGEST_BYTES_MAX \
     (3 + VERSION_BYTES_MAX + NAME_BYTES_MAX + ADDRESS_BYTES_MAX + 3 + 16 * 8 + 1 + \
      MEMBERS_MAX * 16 + 4 * 8 + 6 * 8 + 1 + 4 * 8 + 1 + 4 + 3 * 8 + 1 + \

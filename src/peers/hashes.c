@@ -1,12 +1,12 @@
 /* The state hashes that members send each other once a second. They have their own note, because
- * older versions would take bytes at the end of a digest for its optional backup fields.
+ * bytes at the end of a digest would be taken for its optional backup fields.
  *
  * The note has a u8 count, and a u64 index and a u64 hash for each. Later versions only append. */
 #include "peers/internal.h"
 
 #include "os/clock.h"
 
-/* Older hashes no longer count: the peer may be down, or run an older version now. */
+/* Older hashes no longer count: the peer may be down. */
 #define HASHES_AGE_MS_MAX 10000
 
 void peers_tell_hashes(struct peers *peers, const struct node_hashes *hashes) {

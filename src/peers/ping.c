@@ -1,6 +1,5 @@
 /* Digests, in which nodes report their own state, and pings, which measure the round trip. All
- * of them are sent as notes, because a node of an older version ignores notes that it does not
- * know. */
+ * of them are sent as notes. */
 #include "peers/internal.h"
 
 #include "base/wire.h"

@@ -1,5 +1,4 @@
-/* What nodes advertise. It is the first note of a connection, and older versions ignore it. The
- * note has five byte strings: peer URLs, client URLs, client address, the digest of a restored
+/* What nodes advertise. It is the first note of a connection. The note has five byte strings: peer URLs, client URLs, client address, the digest of a restored
  * snapshot, and the standing. Later versions may append more. */
 #include "peers/internal.h"
 
@@ -33,10 +32,10 @@ void peers__profile_take(struct peers_peer *peer, struct bytes bytes) {
     wire_get_long_text(&r, profile.client_urls, sizeof profile.client_urls);
     wire_get_long_text(&r, profile.client_address, sizeof profile.client_address);
     struct bytes digest = wire_get_bytes(&r);
+    struct bytes standing = wire_get_bytes(&r);
     if (r.has_failed)
         return;
-    struct bytes standing = wire_get_bytes(&r); /* 2.2 sends none */
-    if (!r.has_failed && standing.len > 0) {
+    if (standing.len > 0) {
         profile.standing_len = least(standing.len, sizeof profile.standing);
         memcpy(profile.standing, standing.data, profile.standing_len);
     }

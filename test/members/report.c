@@ -34,8 +34,7 @@ static void add_self(struct node *node) {
                                                 .commit = status->commit_index,
                                                 .last = status->last_index},
                                         .uptime_ms = status->uptime_ms,
-                                        .sync_p99_us = node->disk.sync_us,
-                                        .has_demand = true};
+                                        .sync_p99_us = node->disk.sync_us};
 }
 
 static void add_peer(struct node *node, const struct raft_member *from) {

@@ -29,7 +29,6 @@ static const struct node_digest sample = {
     .sync_p99_us = 16,
     .trip_count = 2,
     .trips = {{17, 18}, {19, 20}},
-    .has_demand = true,
     .demand = {21, 22, 23, 24},
     .resources = {25, 26, 27, NODE_UNKNOWN, 29},
     .errors_per_1000s = 30,
@@ -87,25 +86,12 @@ static void ignores_what_a_later_version_appends(void **state) {
     assert_int_equal(back.trip_count, 2);
 }
 
-static void takes_what_an_earlier_version_sends(void **state) {
-    (void)state;
-    struct node_digest back;
-    size_t len = digest_encode(&sample, bytes, DIGEST_BYTES_MAX) - LATER_BYTES;
-    assert_int_equal(digest_decode(bytes_of(bytes, len), &back), STATUS_OK);
-    assert_int_equal(back.trips[1].us, 20);
-    assert_false(back.has_demand);
-    assert_true(back.resources.cpu_millicores == NODE_UNKNOWN);
-    assert_true(back.resources.disk_free_bytes == NODE_UNKNOWN);
-    assert_true(back.errors_per_1000s == NODE_UNKNOWN);
-}
-
 static void refuses_what_is_cut_off(void **state) {
     (void)state;
     struct node_digest back = {.term = 99};
     size_t len = digest_encode(&sample, bytes, DIGEST_BYTES_MAX);
     for (size_t i = 0; i < len; i++)
-        if (i != len - LATER_BYTES && i != len - RESOURCES_BYTES)
-            assert_int_equal(digest_decode(bytes_of(bytes, i), &back), STATUS_CORRUPT);
+        assert_int_equal(digest_decode(bytes_of(bytes, i), &back), STATUS_CORRUPT);
     assert_int_equal(back.term, 99);
 }
 
@@ -139,7 +125,6 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(comes_back_as_it_was),
         cmocka_unit_test(ignores_what_a_later_version_appends),
-        cmocka_unit_test(takes_what_an_earlier_version_sends),
         cmocka_unit_test(refuses_what_is_cut_off),
         cmocka_unit_test(refuses_texts_roles_and_rows_that_are_too_large),
         cmocka_unit_test(carries_the_space_with_and_without_a_backup),

@@ -27,7 +27,6 @@ void cities_fill(struct node_member members[static CITIES]) {
         members[i].identity = city_id(i);
         members[i].is_voter = true;
         members[i].is_connected = true;
-        members[i].digest.has_demand = true;
         members[i].digest.uptime_ms = UINT64_MAX;
         members[i].digest.sync_p99_us = NODE_UNKNOWN;
         snprintf(members[i].name, sizeof members[i].name, "%s-1", names[i]);
