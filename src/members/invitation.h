@@ -21,9 +21,6 @@ void invitation_name(const struct invitation *invitation, char ret_name[static N
 /* The invitation that has this name. False: it is a node's. */
 MUST_USE bool invitation_read(const char *name, struct invitation *ret_invitation);
 
-/* The identity that a leader of version 2.1 expects the placeholder to have. */
-raft_id invitation_id(const char *address);
-
 /* Whether a node says that it is the invited one. That proves nothing: any node can say so. Its
  * port has to be that of the invitation, and the invitation's host has to be one of these:
  *

@@ -2,7 +2,7 @@
  *
  * Raft knows a node by its identity, the digest of a key that the node generates. MemberAdd has to
  * return an ID before that node exists, so the roster maps one to the other. It is a setting of the
- * cluster, which version 2.1 replicates without reading it.
+ * cluster.
  *
  * Only Raft's configuration decides who is a member. An entry without a member is ignored, and a
  * member without an entry has its identity as its ID and no URLs. */

@@ -210,9 +210,10 @@ static raft_id given_invitation(const char *address, bool is_to_vote) {
     char name[NAME_BYTES_MAX];
     snprintf(invitation.address, sizeof invitation.address, "%s", address);
     invitation_name(&invitation, name);
-    given_member(invitation_id(address), name, RAFT_LEARNER);
-    falls_silent(invitation_id(address));
-    return invitation_id(address);
+    static raft_id place = 1000; /* above the IDs that the tests give their nodes */
+    given_member(++place, name, RAFT_LEARNER);
+    falls_silent(place);
+    return place;
 }
 
 static void given_guest(raft_id id, const char *name, raft_id place) {
