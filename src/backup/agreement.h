@@ -15,7 +15,7 @@ enum backup_verdict {
 
 struct backup_agreement {
     enum backup_verdict verdict;      /* applies to the report's first member */
-    bool has_silent_member;           /* some member reports no settings, as in 2.2 */
+    bool has_silent_member;           /* some member cannot read its key file */
     char base_holder[NAME_BYTES_MAX]; /* a peer that sees a base at this URL; empty: none */
 };
 

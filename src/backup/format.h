@@ -16,7 +16,7 @@ enum backup_kind {
     BACKUP_PART,
     BACKUP_LOG,  /* a small segment, which may be merged */
     BACKUP_PACK, /* a full or merged segment */
-    /* Notes: empty objects whose names carry the information. 2.2 ignores them. */
+    /* Notes: empty objects whose names carry the information. */
     BACKUP_CLAIM, /* a writer starts to use a tag; `first` is the term of the entry at its index */
     BACKUP_VOID,  /* a copied cluster wrote this claim: ignore all objects with its tag */
     BACKUP_CLOCK, /* the leader's clock jumped, or was wrong, by `first` milliseconds */

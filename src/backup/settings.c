@@ -286,8 +286,8 @@ enum status backup__read_credentials(const char *region, struct backup_credentia
                    : FAILURE(failure, STATUS_INVALID,
                              "no S3 credentials: AWS_ACCESS_KEY_ID needs AWS_SECRET_ACCESS_KEY");
     }
-    /* Unlike in the AWS SDKs, the credentials file takes precedence over a web identity. This is
-     * compatible with version 2.2, which uses the file even where EKS injects a token. */
+    /* Unlike in the AWS SDKs, the credentials file takes precedence over a web identity. An
+     * operator has chosen the file, but EKS injects a token by itself. */
     read_profile(ret_credentials);
     if (*ret_credentials->key_id && *ret_credentials->secret)
         return STATUS_OK;

@@ -110,9 +110,11 @@ static enum status refuse_folder(struct backup_archive *a, const char *holder) {
 
 /* ---- A follower ---------------------------------------------------------------------------- */
 
+#define ANY_BASE UINT64_MAX
+
 static struct backup_object *find_base(const struct backup_archive *a, uint64_t id) {
     for (size_t i = a->count; i-- > 0;)
-        if (a->objects[i].kind == BACKUP_BASE && (a->objects[i].id == id || id == BACKUP_ANY_BASE))
+        if (a->objects[i].kind == BACKUP_BASE && (a->objects[i].id == id || id == ANY_BASE))
             return &a->objects[i];
     return NULL;
 }
@@ -132,7 +134,7 @@ static enum status check_as_follower(struct backup_uploader *u, const struct bac
     if (status != STATUS_OK)
         return status;
     struct backup_object *shared_base = find_base(a, seen->leader_base_id);
-    struct backup_object *base = shared_base ? shared_base : find_base(a, BACKUP_ANY_BASE);
+    struct backup_object *base = shared_base ? shared_base : find_base(a, ANY_BASE);
     if ((base ? base->id : 0) != seen->base_id)
         status = see_base(u, base, &manifest);
     if (status != STATUS_OK)

@@ -114,9 +114,6 @@ static void follow(struct backup_uploader *u, const struct node_member *leader,
     if (is_compatible && told->has_settings) {
         shared->leader_base_id = told->base_id;
         shared->is_check_wanted |= told->base_id != shared->base_id;
-    } else if (is_compatible && told->from_ms != 0) {
-        shared->leader_base_id = BACKUP_ANY_BASE;
-        shared->is_check_wanted |= shared->base_id == 0;
     }
     /* A leader that sees the archive but has no position in it may have detected a copy. */
     if (is_compatible && *told->problem && told->index == 0 && told->base_id != 0)

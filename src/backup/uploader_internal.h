@@ -34,9 +34,6 @@ enum backup_upkeep {
     BACKUP_UPKEEP_COUNT,
 };
 
-/* For `leader_base_id`: a leader of 2.2 does not say which base it has. */
-#define BACKUP_ANY_BASE UINT64_MAX
-
 /* Moments are on clock_ms(), unless they say otherwise. */
 struct backup_shared {
     /* From the replica. */

@@ -174,18 +174,15 @@ static void a_follower_stands_in_for_a_leader_without_a_backup(void **state) {
     assert_string_equal(b->shown.problem, "the leader a has no BACKUP_URL");
 }
 
-static void a_member_of_2_2_is_followed_and_keeps_the_key_from_changing(void **state) {
+static void a_member_that_reports_no_settings_keeps_the_key_from_changing(void **state) {
     (void)state;
     a->config.location.keys = b->config.location.keys = BACKUP_TEST_KEY;
     start_cluster(1);
     stop(a);
     a->is_scripted = true;
-    a->told = (struct node_archive){.is_enabled = true, .index = 1, .from_ms = 1};
+    a->told = (struct node_archive){.is_enabled = true, .problem = "cannot read BACKUP_KEY_FILE"};
     world.count = 2;
     start(b);
-    assert_false(uploads_a_write());
-    assert_int_not_equal(b->told.writer, 0);
-    assert_true(backup_was_used_by(backup.archive, b->data_dir, 1));
     elect(b);
     assert_true(uploads_a_write());
     stop(b);
@@ -386,7 +383,7 @@ int main(void) {
         TEST(a_follower_that_cannot_decrypt_the_base_uploads_nothing),
         TEST(a_follower_that_has_seen_a_base_waits_longer_for_the_next),
         TEST(a_follower_stands_in_for_a_leader_without_a_backup),
-        TEST(a_member_of_2_2_is_followed_and_keeps_the_key_from_changing),
+        TEST(a_member_that_reports_no_settings_keeps_the_key_from_changing),
         TEST(a_leader_uploads_nothing_before_it_has_heard_a_majority),
         TEST(a_new_url_gets_a_new_archive),
         TEST(a_directory_may_be_moved_when_stopped_but_not_copied_while_running),
