@@ -11,8 +11,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Version 2.0 removes a store only if all its files have a name that it knows. It knows all that
- * end in `.journal`. */
 #define NAME "sums.journal"
 #define NEW_NAME "sums.new.journal"
 

@@ -37,8 +37,7 @@ enum store_segment_type {
     STORE_SEGMENT_TRUNCATE = 17, /* removes the entries from `index` on */
 };
 
-/* A truncation at this index removes nothing, and its term is a commit index. Versions before 2.3
- * refuse a new type of record, but pass over this one. */
+/* A truncation at this index removes nothing, and its term is a commit index. */
 #define STORE_SEGMENT_COMMIT_INDEX UINT64_MAX
 
 struct store_segment_head {

@@ -13,7 +13,7 @@
  *
  * A tail may follow: zeros up to a multiple of 512 bytes, then 32 bytes. These are etcdctl's
  * digest, or a stamp: "PHLXTIME", u64 seconds since 1970, u64 missing entries, u32 whether it was
- * current, u32 CRC32C of the tail. Version 2.1 skips the tail, so it restores stamped files too. */
+ * current, u32 CRC32C of the tail. */
 #ifndef PHALANX_STORE_SNAPSHOT_STREAM_H
 #define PHALANX_STORE_SNAPSHOT_STREAM_H
 
