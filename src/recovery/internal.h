@@ -116,6 +116,6 @@ enum recovery_stamp {
 /* Adds the marker files of an older version to `record`. False: none has to be removed. */
 bool recovery__read_markers(const char *directory, struct node_record *record,
                             enum recovery_stamp *ret_stamp);
-bool recovery__remove_markers(int folder, const struct node_record *record);
+bool recovery__remove_markers(int folder);
 
 #endif

@@ -16,7 +16,7 @@
 #define REJOINING "rejoining"
 #define TEXT_BYTES_MAX ((size_t)96)
 
-static const char *const markers[] = {CONVERTING, SUPERSEDED, MEMBER, GIVEN_UP, REJOINING};
+static const char *const markers[] = {CONVERTING, SUPERSEDED, MEMBER, FORCED, GIVEN_UP, REJOINING};
 
 /* Version 2.1 could start in etcd's data directory without converting member/, and left no marker
  * of that. It created the lock file at its first start. If etcd's database is no newer than that
@@ -82,10 +82,9 @@ static bool remove_marker(int folder, const char *name) {
     return unlinkat(folder, name, 0) == 0 ? fsync(folder) == 0 || errno == EINVAL : errno == ENOENT;
 }
 
-/* FORCED stays while the flag is set. Otherwise a rollback to 2.4 would split the cluster. */
-bool recovery__remove_markers(int folder, const struct node_record *record) {
+bool recovery__remove_markers(int folder) {
     for (size_t i = 0; i < sizeof markers / sizeof *markers; i++)
         if (!remove_marker(folder, markers[i]))
             return false;
-    return (record->obeyed_flags & NODE_FLAG_FORCE_NEW_CLUSTER) || remove_marker(folder, FORCED);
+    return true;
 }

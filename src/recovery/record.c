@@ -79,8 +79,7 @@ enum status recovery_write_record(const char *directory, const struct node_recor
     if (folder < 0)
         return STATUS_IO;
     bool is_written = write_draft(folder, record) && renameat(folder, DRAFT, folder, RECORD) == 0 &&
-                      (fsync(folder) == 0 || errno == EINVAL) &&
-                      recovery__remove_markers(folder, record);
+                      (fsync(folder) == 0 || errno == EINVAL) && recovery__remove_markers(folder);
     enum status failed = errno == ENOSPC || errno == EDQUOT ? STATUS_DISK_FULL : STATUS_IO;
     (void)close(folder); /* it was synced */
     return is_written ? STATUS_OK : failed;

@@ -101,13 +101,6 @@ def the_markers_of_2_4_keep_their_meaning(story):
         (server.data_dir / marker).touch()
         for _ in range(2):
             expect(server.launch().exit_status() == 2 and not (server.data_dir / marker).exists())
-    server = story.server().start()
-    server.kill()
-    (server.data_dir / "forced").touch()
-    expect(IGNORED in server.start("--force-new-cluster").log())
-    server.kill()
-    expect((server.data_dir / "forced").exists(), "after a rollback, 2.4 would obey the flag again")
-    expect(not (server.start().data_dir / "forced").exists())
 
 
 @test
