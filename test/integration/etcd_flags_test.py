@@ -185,10 +185,11 @@ def limits_are_those_of_etcd(story):
 def thresholds_apply_unless_they_are_malformed(story):
     defrag, slow = "--bootstrap-defrag-threshold-megabytes", "--warning-unary-request-duration"
     agree(check(story, f"{defrag}=100", f"{slow}=1.5ms")[0], STATE_DEFRAG_MB=100, SLOW_REQUEST_US=1500)
-    settings, unequal = check(story, f"{defrag}=much", f"{slow}=soon")
-    agree(settings, STATE_DEFRAG_MB=0, SLOW_REQUEST_US=300000)
-    expect(sorted(unequal) == [defrag, slow], unequal)
-    agree(check(story, f"{slow}=500")[0], SLOW_REQUEST_US=300000)
+    agree(check(story, f"{defrag}=0", f"{slow}=0")[0], STATE_DEFRAG_MB=0, SLOW_REQUEST_US=300000)
+    refused(story, f"{defrag}=much", says="must be a whole number")
+    for flag in (slow, "--grpc-keepalive-interval", "--grpc-keepalive-timeout"):
+        for value in ("soon", "500"):
+            refused(story, f"{flag}={value}", says="must be a duration")
 
 
 @test

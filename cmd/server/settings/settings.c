@@ -108,7 +108,7 @@ static bool read_order(const char *flag, size_t len, struct given *given) {
         given->is_adopting = true;
     else if (flag_is(flag, len, "rejoin"))
         given->is_rejoining = true;
-    else if (flag_is(flag, len, "reset-bootstrap") || flag_is(flag, len, "reset-founding"))
+    else if (flag_is(flag, len, "reset-bootstrap"))
         given->is_resetting_bootstrap = true;
     else if (flag_is(flag, len, "force-new-cluster"))
         given->is_forcing_new_cluster = true;

@@ -190,7 +190,7 @@ static void default_to_listener(struct etcd__options *o, enum setting_id id,
     set_default(o, id, NULL, urls);
 }
 
-/* Members of version 2.1 dial ADVERTISE_ADDR, so a non-loopback peer address is preferred to a
+/* Other hosts connect to ADVERTISE_ADDR, so a non-loopback peer address is preferred to a
  * loopback client address. */
 void etcd__translate_advertised(struct etcd__options *o) {
     const char *client_urls = etcd__text(o, "advertise-client-urls", "");
