@@ -98,7 +98,7 @@ def missing_slow_and_vanished_hosts_fail_a_push(story):
 
 
 @test
-def scripts_find_the_lines_and_columns_of_2_7(story):
+def scripts_find_the_documented_lines_and_columns(story):
     fleet = Fleet(story)
     push = "push", str(fleet.folder), "c", "-wait", "1m"
     fleet.host("a")
@@ -198,21 +198,6 @@ def a_stored_verdict_shows_its_age_and_how_to_get_a_new_check(story):
     fleet.host("failing", "-exec", "false", state="reload_failed")
     said = fleet.push(ERROR)
     expect("stored failure" in said and "retries by itself" in said, said)
-
-
-@test
-def a_rejection_in_the_format_of_2_7_has_no_age_but_advice(story):
-    fleet = Fleet(story)
-    fleet.hold.touch()
-    fleet.host("web", "-check", "! [ -e hold ]", state="rejected")
-    report = fleet.reports()["web"]
-    fields = "state", "revision", "target_revision", "keys", "cluster_id", "output"
-    fleet.ok("put", ".phalanx-mirrors/c/old", json.dumps({name: report[name] for name in fields}), "-ttl", "1h")
-    expect(re.search(rb"old .* rejected revision \d+ +-\n", fleet.ok("mirrors")))
-    advice = re.search("stored rejection: .*\n.*folder on that host: (.*)", fleet.push(ERROR))[1]
-    fleet.hold.unlink()
-    subprocess.run(["sh", "-c", advice], cwd=story.directory / "web", check=True)
-    fleet.wait_for("web", "loaded")
 
 
 @test

@@ -16,7 +16,7 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
     struct raising *raising = context;
     rpc_client_raise_revision(client, &raising->floor, timeout_ms, ret_outcome);
     if (ret_outcome->code == RPC_UNIMPLEMENTED)
-        raising->obstacle = "Phalanx 2.2 on every member";
+        raising->obstacle = "a Phalanx cluster";
     if (ret_outcome->code == RPC_PERMISSION_DENIED)
         raising->obstacle = "the role root";
     if (raising->obstacle)

@@ -69,7 +69,7 @@ static bool is_denied(const struct rpc_outcome *outcome) {
            (outcome->code == RPC_UNAUTHENTICATED && strstr(outcome->detail, "log in first"));
 }
 
-/* The text is a fallback for servers before 2.6, and for callers who may not read the status. */
+/* The text is a fallback for callers who may not read the status. */
 static bool is_sealed(const struct cli_probe *probe, const struct rpc_outcome *outcome) {
     return probe->status.lineage.is_sealed || strstr(outcome->detail, NODE_SEALED_TEXT);
 }

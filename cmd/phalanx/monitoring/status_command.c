@@ -138,7 +138,6 @@ static void print_history(const struct node_status *s) {
            watches->watchers, watches->streams, watches->behind, watches->events_total);
 }
 
-/* Servers before 2.3 report no quota. */
 static void print_quota(const struct node_status *s) {
     char used[TEXT_SIZE_BYTES], quota[TEXT_SIZE_BYTES], unflushed[TEXT_SIZE_BYTES];
     uint64_t used_bytes = s->state_used_bytes + s->unflushed_bytes;

@@ -23,10 +23,9 @@ export function createActions(editor) {
   let version = null; // the selected key's, once it is loaded
 
   function draw() {
-    const { canEdit, hasOldCli } = session;
+    const { canEdit } = session;
     document.body.classList.toggle('can-edit', canEdit === true);
     byId('edit-off').hidden = canEdit !== false;
-    byId('edit-old-cli').hidden = !hasOldCli;
     setText(byId('footer-mode'), canEdit ? 'Editing is on: the Data tab writes with your credentials.' : 'Read-only: nothing on this page changes the cluster.');
     byId('value-edit').hidden = version === null || obstacleOf(version) !== '';
     setText(byId('value-edit'), version?.deleted ? 'Create' : 'Edit');

@@ -10,7 +10,7 @@
 
 #define FILE_NAME ".source"
 #define FORMAT "%" PRIx64 " %" PRId64 " %" PRIx64 " %" PRIu64 " %" PRId64 " %" PRId64 "\n"
-#define FIELDS_MIN 4                                       /* as version 2.6 writes them */
+#define FIELD_COUNT 6
 #define KEY_FORMAT "%" PRIx64 " %" PRId64 " %" PRIx64 "\n" /* a line for each of the oldest keys */
 #define FILE_BYTES_MAX (128 + 64 * MIRROR_OLDEST_KEYS_MAX)
 #define ACCEPT_FORMAT ".accept-%016" PRIx64
@@ -21,10 +21,8 @@
 static struct mirror_source parse(const char *text) {
     struct mirror_source s = {0};
     if (sscanf(text, FORMAT, &s.cluster_id, &s.mod_revision, &s.oldest[0].identity, &s.first_at_ms,
-               &s.first_revision, &s.last_change) < FIELDS_MIN)
+               &s.first_revision, &s.last_change) != FIELD_COUNT)
         return (struct mirror_source){0};
-    if (s.last_change == 0)
-        s.last_change = s.mod_revision;
     for (size_t i = 0; i < MIRROR_OLDEST_KEYS_MAX && (text = strchr(text + 1, '\n')); i++) {
         struct mirror_key key = {0};
         if (sscanf(text, KEY_FORMAT, &key.identity, &key.mod_revision, &key.value_hash) == 3)
@@ -100,7 +98,7 @@ static bool shares_history(const struct mirror_source *known, const struct mirro
         return false;
     if (now->first_at_ms != 0 && now->first_at_ms == known->first_at_ms)
         return true;
-    if (known->cluster_id == 0) /* version 2.5 recorded nothing to compare */
+    if (known->cluster_id == 0) /* a crash came before the first record */
         return now->mod_revision != 0;
     if (now->cluster_id == known->cluster_id && now->revision >= known->mod_revision)
         return true;

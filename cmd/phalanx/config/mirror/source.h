@@ -19,9 +19,8 @@ struct mirror_key {
 /* A field that is unknown, or has no key to describe, is 0. */
 struct mirror_source {
     uint64_t cluster_id;
-    int64_t mod_revision; /* of the newest key of the prefix */
-    uint64_t first_at_ms; /* the time of the oldest revision that is not compacted */
-    /* Of these, version 2.6 writes and reads only the identity of the oldest key: */
+    int64_t mod_revision;   /* of the newest key of the prefix */
+    uint64_t first_at_ms;   /* the time of the oldest revision that is not compacted */
     int64_t first_revision; /* the one that was written at `first_at_ms` */
     int64_t last_change;    /* the revision of the last put or delete under the prefix */
     struct mirror_key oldest[MIRROR_OLDEST_KEYS_MAX]; /* in the order of their creation */
@@ -31,7 +30,7 @@ struct mirror_source {
     uint64_t saved_at_ms;
 };
 
-/* A directory of version 2.5 gives only `saved_at_ms`. */
+/* A directory without a record gives only `saved_at_ms`. */
 struct mirror_source mirror_source_load(const struct mirror_tree *tree);
 void mirror_source_save(const struct mirror_tree *tree, const struct mirror_source *source);
 

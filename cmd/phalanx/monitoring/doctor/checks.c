@@ -89,7 +89,7 @@ static void check_response(struct doctor *d, const struct doctor_member *m) {
                   *m->name && *m->address ? " at " : "", *m->name ? m->address : "",
                   m->failure.detail, hint_of(m));
     if (is_refused)
-        failure_print(&p->action, "check the credentials, and that this is Phalanx 2.1 or later");
+        failure_print(&p->action, "check the credentials, and that this is a Phalanx server");
     else if (is_heard)
         failure_print(&p->action,
                       "other members are still connected to it: check its ADVERTISE_ADDR, or "

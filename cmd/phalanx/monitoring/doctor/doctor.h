@@ -28,7 +28,7 @@ struct doctor_member {
     struct node_clients *clients; /* NULL without a cluster key, or if the request failed */
     struct node_status status;
     char version[VERSION_BYTES_MAX];
-    char *pages[DOCTOR_PAGE_COUNT]; /* NULL: not read. Nodes before 2.3 serve none */
+    char *pages[DOCTOR_PAGE_COUNT]; /* NULL: not read */
     struct node_monitor monitor;    /* from the status page */
     bool lacks_bbr;
     bool has_clock;

@@ -23,16 +23,13 @@ static void check_url(struct doctor *d, const struct doctor_member *m,
     (void)snprintf(p->setting, sizeof p->setting, "MONITOR_URL");
     if (*m->monitor.fingerprint)
         failure_print(&p->text, "%s has another MONITOR_URL than %s", m->name, reference->name);
-    else if (doctor_setting(m, "MONITOR_URL=").data)
-        failure_print(&p->text, "%s has no MONITOR_URL, but %s has one", m->name, reference->name);
     else
-        failure_print(&p->text, "%s runs version %s, which ignores MONITOR_URL", m->name,
-                      m->version);
+        failure_print(&p->text, "%s has no MONITOR_URL, but %s has one", m->name, reference->name);
     failure_print(&p->text, "%s, so requests to the monitor %s", p->text.text,
                   m->status.role == NODE_LEADER ? "have stopped: it is the leader"
                                                 : "stop if it becomes the leader");
-    failure_print(&p->action, "run version 2.9 or later with the same MONITOR_URL on every "
-                              "member. " FINDINGS_ROLLING_RESTART);
+    failure_print(&p->action,
+                  "set the same MONITOR_URL on every member. " FINDINGS_ROLLING_RESTART);
 }
 
 /* This is a note, because other checks report the cause as a problem. */

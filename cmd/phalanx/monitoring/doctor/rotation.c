@@ -71,7 +71,7 @@ static bool is_safe(const struct doctor *d, const struct rotation *r, int step,
     for (const struct doctor_member *m = d->members; m < d->members + d->member_count; m++) {
         const char *keys = keys_of(m), *why = NULL;
         if (keys[0] == '\0')
-            why = "is unreachable or older than 2.4, so its keys are unknown";
+            why = "is unreachable, so its keys are unknown";
         else if (strcmp(keys, r->lists[step]) != 0 && strcmp(keys, r->lists[step + 1]) != 0)
             why = "has skipped a step, or lists another key";
         else if (!m->clients || m->clients->certificate_count == NODE_CLIENT_ROWS_MAX)

@@ -37,7 +37,6 @@ struct mirror_report {
     int64_t neighbor_count; /* of those keys */
     uint64_t cluster_id;
     struct cli_tail output;
-    /* Mirrors of 2.7 leave the rest out. */
     uint64_t verdict_at_ms;        /* when the state began: Unix time on the host; 0: unknown */
     bool is_stored;                /* the state repeats the verdict of an earlier check */
     char rejection_file[PATH_MAX]; /* deleting it causes a new check; empty: there is none */
