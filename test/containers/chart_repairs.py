@@ -47,7 +47,7 @@ def without_its_volume(release, ordinal):
 
 def install(release):
     release.run(documented("Manage the key yourself"))
-    release.install(clusterKey={"existingSecret": "phalanx-key"}, upgrade={"requireSpareMember": True},
+    release.install(clusterKey={"existingSecret": "phalanx-key"},
                     **move_to_a_new_pool(release), **take_a_setting_from_a_new_map(release))
     release.issue_certificate()
 

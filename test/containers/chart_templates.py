@@ -38,7 +38,6 @@ def refuses_wrong_values():
                           ("monitorUrl.existingSecret=a,extraEnv[0].name=MONITOR_URL", "set either"),
                           ("backup.retention=2592000", "retention"), ("image.repository=null", "repository"),
                           ("requireClientCertificate=false", "leave the store open"),
-                          ("requireClientCertificate=false,rootPassword.existingSecret=a,image.tag=2.4.0", "open"),
                           ("certManager.clients={shop}", "need certManager.enabled"),
                           ("certManager.enabled=true,plaintext=true", "contradicts")):
         done = helm("template", CHART, f"--set={value}")
@@ -52,8 +51,6 @@ def pod_of(objects):
 def renders_only_what_kubectl_can_apply_again():
     objects = render("certManager.enabled=true")
     expect(not {"Job", "Pod"} & {item["kind"] for item in objects}, objects)
-    for value in ("true", "false"):
-        expect(render("certManager.enabled=true", f"upgrade.requireSpareMember={value}") == objects)
 
 
 def needs_no_value_that_an_earlier_release_lacks():

@@ -68,8 +68,7 @@ def shortages_raise_alerts_but_normal_use_does_not(story):
             ({"phalanx_disk_copy_missing_bytes": "9x20"}, "NoRepairSpace"),
             ({"phalanx_snapshot_lacks_space": "1x20"}, "SnapshotNoSpace"),
             ({free: "900-10x20", reclaimable: "0+10x20"},),
-            ({free: "900-10x20", reclaimable: "0+5x20"}, "DiskFills"),
-            ({free: "900-10x20"}, "DiskFills")):  # a node before 2.8
+            ({free: "900-10x20", reclaimable: "0+5x20"}, "DiskFills")):
         expect_alerts(story, [node('job="kv"', {**LEADS, **values})], 'job="kv"', *names)
 
 
@@ -97,22 +96,16 @@ def thresholds_follow_lifetimes_and_sizes(story):
             ({end: hour, near: month, client_end: week, client_near: week}, "Certificates", "ClientCertificates"),
             ({end: hour, near: hour}, "Certificates", "CertificatesEnd"),
             ({calls: "0+3000000x20", timeouts: "0+300x20"},),
-            ({calls: "0+3000x20", timeouts: "0+300x20"}, "RefusedRequests"),
-            # Nodes before 2.10.
-            (full, "Quota"),
-            ({end: month, client_end: "0x20"},),
-            ({end: hour, client_end: week}, "Certificates", "CertificatesEnd", "ClientCertificates")):
+            ({calls: "0+3000x20", timeouts: "0+300x20"}, "RefusedRequests")):
         expect_alerts(story, [node('job="kv"', {**LEADS, **values})], 'job="kv"', *names)
 
 
 @test
 def a_member_that_keeps_restarting_raises_an_alert(story):
-    flapping, uptime = 'phalanx_member_flapping,member="a"', "phalanx_uptime_seconds"
+    flapping = 'phalanx_member_flapping,member="a"'
     for values, *names in (
             ({flapping: "0x5 1x9 stale"}, "MemberFlapping"),  # it is down at the last scrape
-            ({flapping: "1x5 0x15"},),
-            ({uptime: "50-2x20"}, "MemberFlapping"),  # a node before 2.10
-            ({uptime: "50-2x6 60+60x13"},)):
+            ({flapping: "1x5 0x15"},)):
         expect_alerts(story, [node('job="kv"', {**LEADS, **values})], 'job="kv"', *names)
 
 

@@ -73,8 +73,8 @@ compare with what runs now, so `helm template` skips them.
 {{- if include "phalanx.acceptsPasswordAlone" . -}}
 {{- if $hasOtherTls -}}
 {{- fail "requireClientCertificate=false has no effect with plaintext=true, or with ETCD_CERT_FILE in extraEnv." -}}
-{{- else if or (not .Values.rootPassword.existingSecret) (include "phalanx.ignoresRootPassword" .) -}}
-{{- fail "requireClientCertificate=false would leave the store open. It needs rootPassword.existingSecret, and an image of 2.5 or later." -}}
+{{- else if not .Values.rootPassword.existingSecret -}}
+{{- fail "requireClientCertificate=false would leave the store open. It needs rootPassword.existingSecret." -}}
 {{- end -}}
 {{- end -}}
 {{- end }}
@@ -104,9 +104,6 @@ takeover, the Services would lose their pods.
 {{- $size := (first .live.spec.volumeClaimTemplates).spec.resources.requests.storage -}}
 {{- if and (not $values.takeover.statefulSet) (ne (include "phalanx.quantity" $size) (include "phalanx.quantity" $values.storage.size)) -}}
 {{- fail (printf "Kubernetes cannot change the volumes of a StatefulSet. Set storage.size=%s, or see 'Enlarge the volumes' in docs/helm.md." $size) -}}
-{{- end -}}
-{{- if and (not .env.STATEFUL_SET) $values.replicas (le (mul 2 $values.replicas) (int .live.status.readyReplicas)) -}}
-{{- fail (printf "Pods of chart 2.4 do not leave the cluster when they stop, so it would lose its quorum. Upgrade with replicas=%d, and scale down afterward." (int .live.spec.replicas)) -}}
 {{- end -}}
 {{- end }}
 

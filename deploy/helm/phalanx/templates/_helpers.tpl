@@ -88,11 +88,6 @@ They must keep their endpoints then, also with the pods of Bitnami's chart 8, wh
 {{ if eq (toString .Values.requireClientCertificate) "false" }}true{{ end }}
 {{- end }}
 
-{{/* Not empty if the image is too old to enable authentication by itself. */}}
-{{- define "phalanx.ignoresRootPassword" -}}
-{{ regexFind "^v?2\\.[0-4]\\." (.Values.image.tag | default "") }}
-{{- end }}
-
 {{/* Takes the context and names. Not empty if extraEnv sets one of those variables. */}}
 {{- define "phalanx.setsAny" -}}
 {{- range (first .).Values.extraEnv }}{{ if has .name (rest $) }}true{{ end }}{{ end -}}

@@ -134,7 +134,7 @@ TLS_NAME: {{ include "phalanx.headlessHost" . }}
 {{- end -}}
 {{- $hosts := list (printf "$(POD_NAME).%s" $headless) (include "phalanx.serviceHost" .) -}}
 {{- if include "phalanx.keySecret" . -}}
-{{- /* The certificate names the advertised hosts. Images before 2.5 need TLS_NAME for the shortest form. */ -}}
+{{- /* The certificate names the advertised hosts. TLS_NAME is their shortest form. */ -}}
 {{- $hosts = concat $hosts (include "phalanx.serviceHosts" . | fromJsonArray) | uniq -}}
 CLUSTER_KEY_FILE: /etc/phalanx/CLUSTER_KEY
 TLS_NAME: {{ quote $name }}

@@ -24,7 +24,7 @@ difference that takeover.ignore can accept.
 {{- if and $replicas (ne $replicas (int $values.replicas)) }}
 Set replicas={{ $replicas }}, as etcd has, and scale afterward.
 {{- end }}
-{{- if and (lt (int .live.status.readyReplicas) $replicas) (ne (toString ($values.upgrade).requireSpareMember) "false") }}
+{{- if lt (int .live.status.readyReplicas) $replicas }}
 [unready] Not all members of etcd are ready. Repair them first.
 {{- end }}
 {{- if or (not .live.spec.volumeClaimTemplates) (ne (.env.ETCD_DATA_DIR | default "") "/bitnami/etcd/data") }}
