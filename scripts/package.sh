@@ -89,7 +89,7 @@ write_script() { # name [lines that also run without systemd]; the text on stdin
 
 write_scripts() {
     # The settings are not a conffile: every cluster edits them, so dpkg would stop an unattended upgrade
-    # with a question whenever the example changes. They hold keys, and packages before 2.4 had mode 644.
+    # with a question whenever the example changes. They hold keys, so other users lose access to them.
     local settings='settings=$DPKG_ROOT/etc/phalanx/phalanx.env'
     write_script postinst "$settings" \
         'if [ -f "$settings" ]; then' \

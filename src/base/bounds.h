@@ -42,7 +42,7 @@
 /* One log entry's payload: a request and the command's header. */
 #define ENTRY_BYTES_MAX (LARGE_REQUEST_BYTES_MAX + 4 * KIB)
 
-/* The same with default settings, and the most that version 2.1 reads. Reserves and budgets are
+/* The same with default settings. Reserves and budgets are
  * sized for this; larger entries are admitted by checks of their own. */
 #define USUAL_ENTRY_BYTES_MAX (REQUEST_BYTES_MAX + 4 * KIB)
 
@@ -114,7 +114,7 @@
 #define NAME_BYTES_MAX ((size_t)254)
 #define ADDRESS_BYTES_MAX ((size_t)264)
 
-/* CLUSTER and a region; and the most that versions before 2.3 read of a NODE_ID (name.h). */
+/* CLUSTER, a region, and the names that a node derives, such as a placeholder's. */
 #define SHORT_NAME_BYTES_MAX ((size_t)64)
 
 /* The highest cost of a password hash that a login checks. Each step doubles the work: 31 takes

@@ -33,7 +33,7 @@ static bool is_fresh(const struct inquiry *q, const struct node_member *member) 
 static const char *defect_of(const struct inquiry *q, const struct node_member *member) {
     if (!member->is_connected)
         return "is unreachable";
-    /* Before 2.4, a node is ready while it may not vote yet. */
+    /* A node refuses to vote for an election timeout after its start. */
     if (!member->digest.is_ready || member->digest.uptime_ms < q->report->election_timeout_ms)
         return "is not ready";
     if (member->digest.disk_is_full && !q->subject->digest.disk_is_full)

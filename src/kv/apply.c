@@ -14,7 +14,7 @@
 #include "kv/txn.h"
 
 /* Each command removes as many compacted versions as it adds, so compaction keeps up with any load.
- * It removes more while a member runs 2.0, or if disk space is short. */
+ * It removes more in entries of KV_FORMAT_2_0, or if disk space is short. */
 #define SWEEP_STEPS_MIN 4
 #define SWEEP_STEPS_IDLE 1000 /* steps for a command that only sweeps */
 

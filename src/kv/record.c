@@ -7,7 +7,7 @@
 /* Of the meta record's body. */
 #define META_VERSION 2
 
-/* Shares a field with the alarms, so versions before 2.2 refuse such a state as unsupported. */
+/* Shares a field with the alarms in the stored record. */
 #define META_PARTIAL (UINT32_C(1) << 31)
 
 static uint32_t seal_of(struct bytes key, struct bytes body) {

@@ -82,8 +82,8 @@ struct kv_response {
     const int64_t *value_sizes;
     const struct bytes *folders; /* in order; each has the prefix and ends with the delimiter */
     size_t folder_count;
-    struct bytes next;  /* with `has_more`: the next page's start; empty from servers before 2.10 */
-    const char *detail; /* static text that says what was wrong, or NULL */
+    struct bytes next;       /* with `has_more`: the next page's start */
+    const char *detail;      /* static text that says what was wrong, or NULL */
     struct kv_result result; /* range, txn, read txn; borrowed */
     /* Leases. */
     int64_t lease;

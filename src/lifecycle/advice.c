@@ -14,7 +14,7 @@ struct holdings {
     struct lifecycle_position position;
     bool has_cluster_data; /* that node has entries from after the conversion */
     bool has_blank_member; /* a converted member has set its data aside */
-    bool is_unknown;       /* a member tells no position: it has a leader, or an older version */
+    bool is_unknown;       /* a member tells no position: it has a leader */
 };
 
 void lifecycle__tend_advice(struct lifecycle *l, struct lifecycle_position log) {

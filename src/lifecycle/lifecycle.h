@@ -174,7 +174,7 @@ struct lifecycle_state {
     bool is_partial; /* the state also holds a part of the next entry */
 };
 
-/* What a node advertises. Both are empty for a blank node of a version before 2.3. */
+/* What a node advertises. */
 struct lifecycle_profile {
     struct bytes digest; /* digest of the node's restored state; empty: none */
     struct bytes standing;

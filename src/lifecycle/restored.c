@@ -7,7 +7,7 @@
 #define FLAG_CAN_WITNESS 1
 #define FLAG_RESTORES_BACKUP 2
 #define FLAG_IS_EMPTY 4
-#define FLAG_IS_RUNNING 16 /* 8 would seal members of 2.4 */
+#define FLAG_IS_RUNNING 16 /* 8 is reserved */
 #define FLAG_IS_STANDBY 32
 #define FLAG_IS_SEALED 64
 
@@ -32,8 +32,8 @@ static void take_digest(struct lifecycle_standing *standing, struct bytes digest
         memcpy(standing->digest, digest.data, digest.len);
 }
 
-/* The standing is a byte of flags, the origin and, since 2.4, the source and the conversion. 2.5
- * has added the end of the log, and 2.6 `serving_at_ms`. Later versions may append more. */
+/* The standing is a byte of flags, the origin, the source, the conversion, the end of the log and
+ * `serving_at_ms`. Later versions may append more. */
 struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile *profile) {
     struct wire_reader r = wire_reader_of(profile->standing);
     uint8_t flags = wire_get_u8(&r);

@@ -35,11 +35,11 @@
  * One peer may know what the others do not. So a node that starts first asks for objections, and no
  * peer records its start until it stops asking (start_inquiry.h). A copy thus leaves no trace, and
  * the original is still welcome everywhere. Meanwhile the node withholds the pair that it is asked
- * for, which makes a peer of version 2.2 wait too.
+ * for.
  *
  * The leader knows best what a member has acknowledged, and may be slow to respond. So a peer names
  * the start of its leader, and the node goes on asking until that start has cleared it or the peer
- * has lost its leader. Version 2.2 neither names a leader nor waits for one.
+ * has lost its leader.
  *
  * Copies of several members may accept each other, and then remember starts that the originals
  * never had. So a node judges a peer's start before it believes that peer. It does not believe an
@@ -165,7 +165,7 @@ enum handshake_seal {
 
 /* What the sender of a hello holds against the receiver's start. The numbers are on the wire. */
 enum handshake_objection {
-    HANDSHAKE_OBJECTION_UNKNOWN = 0, /* the sender is older than version 2.3 */
+    HANDSHAKE_OBJECTION_UNKNOWN = 0, /* not set */
     HANDSHAKE_OBJECTION_PENDING = 1, /* it does not know yet */
     HANDSHAKE_OBJECTION_NONE = 2,
     HANDSHAKE_OBJECTION_RUNNING = 3, /* an earlier start of the receiver still runs */
@@ -184,7 +184,7 @@ struct handshake_hello {
     uint64_t challenge; /* the sender's for this connection; not 0 */
     uint64_t answer;    /* the other side's; 0: not heard yet, so not signed */
     uint64_t seal;      /* enum handshake_seal, filled in by the receiver */
-    uint64_t objection; /* enum handshake_objection; if UNKNOWN, the next three are 0 */
+    uint64_t objection; /* enum handshake_objection */
     uint64_t is_asking; /* the sender's inquiry is not over: its start must not be recorded yet */
     raft_index last_index; /* of the sender's log at its start */
     uint64_t leader_nonce; /* of the start that has to clear the receiver first; 0: none */

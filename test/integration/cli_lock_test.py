@@ -45,7 +45,7 @@ def the_next_gets_the_lock_of_a_holder_that_was_killed(story):
         first.kill()
         out, err = second.communicate(timeout=60)
         expect(second.returncode == 9, second.returncode, err)
-        expect(err == b"", "a script without -wait is silent, as in 2.2:", err)
+        expect(err == b"", "a script without -wait is silent:", err)
         expect(int(out.split()[1]) > int(revision), out, revision)
         expect(holders(sh, "L") == [], "it was released")
     finally:

@@ -9,7 +9,7 @@ from support.story import ROOT, SKIPPED
 
 @test
 def a_cluster_recovers_by_itself_from_overlapping_faults(story):
-    """With the first of these seeds, a healthy member of version 2.6 exits as an older copy."""
+    """With the first of these seeds, a healthy member could be taken for an older copy."""
     options = ["--driver=harmless", "--seed=56", "--seeds=3", "--rounds=1", "--seconds=70", "--clients=2"]
     done = subprocess.run([*DIE_WITH_THE_TEST, ROOT / "scripts/chaos.sh", *options], capture_output=True, text=True)
     if done.returncode == SKIPPED:

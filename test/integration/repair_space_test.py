@@ -31,7 +31,7 @@ def compact_revision(volumes):
 
 
 def filled_with_history(story, live_mb):
-    """A fixed retention fills the volumes as version 2.7 did. It ends with each member's next start."""
+    """A fixed retention fills the volumes. It ends with each member's next start."""
     volumes = with_live_data(story, live_mb, HISTORY_MINUTES=60)
     volumes.overwrite(95 - live_mb)
     expect(compact_revision(volumes) == 0, "the operator's retention was shortened")

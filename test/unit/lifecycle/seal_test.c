@@ -223,13 +223,11 @@ static void a_leader_looks_for_a_late_seal_after_its_first_heartbeat(void **unus
 
 enum { RUNNING = 16, SEALED = 64 };
 
-/* The standing of 2.5 ends before `serving_at_ms`. */
 static void hear(raft_id id, uint8_t flags, uint64_t serving_at_ms) {
     uint8_t standing[LIFECYCLE_STANDING_BYTES] = {flags};
     struct wire_writer w = wire_writer_of(standing, sizeof standing);
     w.len = node.standing.len - sizeof serving_at_ms;
-    if (serving_at_ms != 0)
-        wire_put_u64(&w, serving_at_ms);
+    wire_put_u64(&w, serving_at_ms);
     step((struct lifecycle_event){
         .kind = LIFECYCLE_EVENT_CONNECTED,
         .peer = {id, "b", CLUSTER, {.standing = bytes_of(standing, w.len)}}});
@@ -266,7 +264,7 @@ static void a_write_in_an_outage_counts_only_if_the_outage_ends_for_all(void **u
         start();
         lead(LONG_MS, 0);
         lead(BEAT_MS, 1);
-        assert_false(node.standing.data[0] & RUNNING); /* members of 2.5 would lift their seal */
+        assert_false(node.standing.data[0] & RUNNING);
         node.problem = ends_for_all ? NULL : node.problem;
         hear(2, SEALED, 0);
         assert_int_equal(writes(), ends_for_all ? NODE_WRITES_OPEN : NODE_WRITES_CHECKING);
