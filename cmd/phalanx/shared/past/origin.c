@@ -8,25 +8,12 @@
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
-/* Sends the request. Servers before 2.3 have no origins, so `unknown` replaces their response. */
-static enum cli_exit ask(struct cli_caller *caller, const char *command,
-                         const struct kv_request *request, const struct kv_response *unknown,
-                         struct kv_response *ret_response) {
-    cli_caller_expect(caller, RPC_UNIMPLEMENTED);
-    enum cli_exit end = cli_caller_kv(caller, command, request, ret_response);
-    if (end == CLI_EXIT_OK || cli_caller_code(caller) != RPC_UNIMPLEMENTED)
-        return end;
-    *ret_response = *unknown;
-    return CLI_EXIT_OK;
-}
-
 /* Limit on the total size of the keys in one origins request, excluding the last key. */
 #define ORIGIN_KEY_BYTES_MAX (64 * KIB)
 
 enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
                                 const struct kv_event *events, size_t count,
                                 cli_origin_visit *visit, void *context, size_t *ret_count) {
-    static struct kv_origin none[KV_ORIGINS_MAX];
     struct kv_key_change changes[KV_ORIGINS_MAX];
     struct kv_request request = {.operation = KV_ORIGINS, .changes = changes};
     struct kv_response response;
@@ -40,8 +27,7 @@ enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
         changes[request.change_count++] = (struct kv_key_change){item->key, item->mod_revision};
         bytes += item->key.len;
     }
-    const struct kv_response unknown = {.origins = none, .origin_count = request.change_count};
-    enum cli_exit end = ask(caller, command, &request, &unknown, &response);
+    enum cli_exit end = cli_caller_kv(caller, command, &request, &response);
     if (end != CLI_EXIT_OK)
         return end;
     if (response.origin_count != request.change_count) {
@@ -188,7 +174,7 @@ enum cli_exit cli_revision_find(struct cli_caller *caller, const char *command,
         .is_stale = flags->is_stale,
     };
     struct kv_response response;
-    enum cli_exit end = ask(caller, command, &request, &(struct kv_response){0}, &response);
+    enum cli_exit end = cli_caller_kv(caller, command, &request, &response);
     if (end != CLI_EXIT_OK)
         return end;
     if (!check_moment(command, request.wall_at_ms, &response.moment))

@@ -6,7 +6,7 @@
 #include "phalanx/client/caller.h"
 
 /* Visits the events with their origins, as many as one request covers; `ret_count` is that number.
- * Servers before 2.3 give unknown origins. Returns as cli_caller_kv() does. */
+ * Returns as cli_caller_kv() does. */
 typedef void cli_origin_visit(void *context, const struct kv_event *event,
                               const struct kv_origin *origin);
 enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
