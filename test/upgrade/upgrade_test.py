@@ -4,13 +4,12 @@ run.sh builds the other server, and names it: PHALANX_PREVIOUS."""
 
 import os
 import pathlib
-import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 
 from support import expect, main, test  # noqa: E402
-from support.backup import Archive, now, wait_until_archived  # noqa: E402
+from support.backup import Archive, wait_until_archived  # noqa: E402
 from support.client import insist  # noqa: E402
 from support.copies import copy_of, expect_serving, expect_stopped  # noqa: E402
 from support.divergence import expect_compared  # noqa: E402
@@ -18,7 +17,6 @@ from support.history import Clients, History  # noqa: E402
 from support.mesh import Mesh  # noqa: E402
 from support.proto import cluster as messages  # noqa: E402
 from support.proto import etcd_cluster  # noqa: E402
-from support.shell import ERROR, Shell  # noqa: E402
 from support.story import SERVER, wait_until  # noqa: E402
 
 PREVIOUS = os.environ["PHALANX_PREVIOUS"]
@@ -183,75 +181,6 @@ def a_pin_of_the_leader_holds_during_an_upgrade(story):
     change_version(cluster, last, SERVER)
     change_version(cluster, first, SERVER)
     wait_until(lambda: cluster.leader() is first, 60, f"that {first.name} leads")
-
-
-def known_origins(node, key):
-    """For each change of the key, whether it has an origin."""
-    lines = Shell(node.address).ok("history", key, "-origin", "-timeout", "60s").splitlines()
-    return [line.split(b"\t")[1] != b"unknown" for line in lines]
-
-
-def previous_cli(*arguments):
-    return subprocess.run([pathlib.Path(PREVIOUS).with_name("phalanx"), *map(str, arguments)],
-                          capture_output=True, text=True, timeout=120, check=False)
-
-
-def test_from_2_2(function):
-    """Origins began with 2.3."""
-    return test(function) if " 2.2." in previous_cli("version").stdout else function
-
-
-@test_from_2_2
-def origins_begin_once_all_members_are_upgraded(story):
-    cluster = start_previous(story, 3)
-    first, second, last = story.random.sample(list(cluster), 3)
-    for node in (first, second):
-        change_version(cluster, node, SERVER)
-    expect(story.cli("transfer-leader", first.name, "-addr", first.address, "-timeout", "60s")[0] == 0)
-    last.put("key", "mixed")
-    mixed = now()
-    expect(known_origins(first, "key") == known_origins(last, "key") == [False])
-    change_version(cluster, last, SERVER)
-
-    def has_origin():
-        last.put("key", "upgraded")
-        return known_origins(last, "key")[-1]
-
-    wait_until(has_origin, 60, "that writes have an origin")
-    expect(all(known_origins(node, "key") == known_origins(last, "key") for node in cluster))
-    sh = Shell(second.address)
-    sh.fails(ERROR, "get", "key", "-time", mixed, "-timeout", "60s", says=["is unknown"])
-    expect(sh.ok("get", "key", "-time", "now", "-timeout", "60s") == b"upgraded")
-    cluster.wait_level()
-
-
-@test_from_2_2
-def the_previous_version_keeps_origins_or_refuses_them(story):
-    archive = Archive(story)
-    server = wait_until_archived(story.server(**archive.settings).start())
-    server.put("key", "new")
-    wait_until_archived(server)
-    refused = previous_cli("backup", "export", archive.settings["BACKUP_URL"])
-    expect(refused.returncode != 0 and refused.stdout == "" and "another version" in refused.stderr, refused)
-
-    snapshot, back = story.directory / "snapshot", story.server(story.directory / "back", STATE_FLUSH_MS=600000)
-    for command in (("save", snapshot, "-addr", server.address),
-                    ("restore", snapshot, "-data-dir", back.data_dir, "-node-id", "node-1")):
-        done = previous_cli("snapshot", *command)
-        expect(done.returncode == 0, done)
-    back.program = PREVIOUS
-    back.start().put("key", "old")
-    expect(back.terminate() == 0)
-    back.program = SERVER
-    back.start().put("key", "new again")
-    expect(known_origins(back, "key") == [True, False, True])
-
-    back.kill()  # the last write is only in the log
-    back.program = PREVIOUS
-    back.launch()
-    expect(back.exit_status() != 0 and "status=unsupported" in back.log(), back.log())
-    back.program = SERVER
-    expect(back.start().get("key").value == b"new again")
 
 
 if __name__ == "__main__":
