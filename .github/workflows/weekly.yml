@@ -34,7 +34,7 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
-          fetch-depth: 0 # a check may build an earlier version
+          fetch-depth: 0 # a check may build the previous release
       # The checks mount file systems, and create network namespaces and cgroups.
       - run: make in-container GOALS='verify CHECKS=${{ matrix.check }}' DOCKER_OPTIONS='--privileged --cgroupns=host'
       - if: always()

@@ -2,9 +2,8 @@
  *
  * A lock can be held for longer than its revision is kept. So the origin of each lock key with a
  * lease is stored once more, until the key is deleted. Like the other origins (origin.h), the
- * record lies in KV_TABLE_CONFIGURATION, where older versions ignore it. Only commands of
- * KV_FORMAT_2_4 add or remove it, so kv__lock_form() of a key with a lease is a part of that
- * format.
+ * record lies in KV_TABLE_CONFIGURATION. Only commands of KV_FORMAT_2_4 add or remove it, so
+ * kv__lock_form() of a key with a lease is a part of that format.
  *
  *     key    0xfb, create revision (8, big-endian), CRC-32C of the key (4, big-endian)
  *     body   u8 whether the lock was free, varint time, address, user */

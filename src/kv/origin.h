@@ -1,7 +1,7 @@
 /* The origin of each revision: when, by whom and from where it was written.
  *
- * The records lie in KV_TABLE_CONFIGURATION. Only commands of KV_FORMAT_2_3 add or remove them. They
- * must not follow the versions: LMDB fills pages only by half unless it appends at the end.
+ * The records lie in KV_TABLE_CONFIGURATION. Only commands of KV_FORMAT_2_3 add or remove them.
+ * They must not follow the versions: LMDB fills pages only by half unless it appends at the end.
  *
  *     0xfc                     the newest block (origin_block.h)
  *     0xfd                     the open page: the blocks before it, the oldest first, with lengths

@@ -185,11 +185,10 @@ static bool gather_restored(struct lifecycle *l, const struct lifecycle_known *s
         const struct lifecycle_known *peer = &l->peers[i];
         if (peer->cluster_id == 0 && lifecycle__is_expected(l, peer) &&
             !lifecycle__has_name(members, peer->name))
-            WAIT(
-                l,
-                "this node was restored and needs a majority, but %s has set its data aside. If no "
-                "other member serves, start it once with --rejoin",
-                peer->name);
+            WAIT(l,
+                 "this node was restored and needs a majority, but %s has set its data aside. "
+                 "If no other member serves, start it once with --rejoin",
+                 peer->name);
     }
     return false;
 }

@@ -4,10 +4,7 @@
  * "Near" are members that a write waits for in any case, or not much longer: their round trip to
  * the leader is at most 5 % longer than that of the nearest majority. They are far from the leader
  * (distance.h), as in one data centre a read lease would save less than it costs. Their disks are
- * not much slower than the leader's, since a write waits for the disk too.
- *
- * Nobody is near while a member runs a version before 2.1: when its connections break, it may vote
- * earlier than read leases allow. Other rules cannot be set then. */
+ * not much slower than the leader's, since a write waits for the disk too. */
 #ifndef PHALANX_MEMBERS_READERS_H
 #define PHALANX_MEMBERS_READERS_H
 

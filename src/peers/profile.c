@@ -1,5 +1,6 @@
-/* What nodes advertise. It is the first note of a connection. The note has five byte strings: peer URLs, client URLs, client address, the digest of a restored
- * snapshot, and the standing. Later versions may append more. */
+/* What nodes advertise. It is the first note of a connection. The note has five byte strings: peer
+ * URLs, client URLs, client address, the digest of a restored snapshot, and the standing. Later
+ * versions may append more. */
 #include "peers/internal.h"
 
 void peers__profile_send(struct peers_link *link) {

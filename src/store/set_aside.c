@@ -3,10 +3,7 @@
  *
  *     1  create aside-N.part/ and sync; from here on no start uses the directory
  *     2  move log/ and every state into it, one by one, and sync
- *     3  rename aside-N.part to aside-N and sync; the directory is blank
- *
- * The log is moved first: an older version, which does not know this procedure, takes a state
- * without a log for damage and refuses to start. */
+ *     3  rename aside-N.part to aside-N and sync; the directory is blank */
 #include "store/internal.h"
 
 #include <dirent.h>

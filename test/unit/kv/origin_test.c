@@ -165,7 +165,6 @@ static void compaction_removes_origins_and_names(void **state) {
     assert_in_range(records, 21, 2 + 21 + 3);
 }
 
-/* A member of 2.2 must get the same state from them. */
 /* Returns the revision. */
 static int64_t put_leased(struct applier *r, const char *key, int64_t lease, bool is_2_4) {
     uint8_t data[64];
