@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
 """Leases in `import -source`, on real servers. test/import searches the orders of events."""
+import contextlib
 import signal
 import threading
+
+import grpc
 
 from support import bulk, expect, main, test
 from support.background import Background
 from support.cluster import reserve_port
 from support.etcd_member import Member, bootstrap
 from support.links import Links
+from support.metered_link import MeteredLink
 from support.proto import etcd_lease
 from support.relay import Relay
 from support.shell import ERROR, NOT_FOUND, OK, UNAVAILABLE, Shell
@@ -99,6 +103,52 @@ def a_key_that_has_outlived_its_lease_is_copied_without_it(story):
     relay.interfere = deny_lease
     expect(b"1 keys have no lease any more" in migration.target.ok("import", "-source", relay.address))
     expect(migration.target.json("get", "leased")["value"] == "v")
+
+
+@test
+def the_source_gets_few_lease_reads_at_once(story):
+    source, target = story.server().start(), Shell(story.server().start().address)
+    client = source.client()
+    for _ in range(200):
+        bulk.call(client, "LeaseGrant", TTL=3600)
+    link = MeteredLink(source.address, round_trip_ms=20)
+    story.at_end(link.end)
+    expect(b"200 leases" in target.ok("import", "-source", link.address))
+    expect(1 < link.open_calls_max <= 32, link.open_calls_max)
+
+
+class EtcdProxy(Relay):
+    """Like etcd's gRPC proxy, it drops a stream as soon as the client closes its side."""
+
+    def service(self, details):
+        if not details.method.endswith(("/Watch", "/LeaseKeepAlive")):
+            return super().service(details)
+
+        def forward(requests, context):
+            first, is_closed = next(requests), threading.Event()
+            threading.Thread(target=lambda: (drain(requests), is_closed.set()), daemon=True).start()
+            if is_closed.wait(0.5):
+                return
+            responses = self.channel.stream_stream(details.method)(iter([first]))
+            context.add_callback(responses.cancel)
+            yield from responses
+        return grpc.stream_stream_rpc_method_handler(forward)
+
+
+def drain(requests):
+    with contextlib.suppress(grpc.RpcError):
+        list(requests)
+
+
+@test
+def follows_and_renews_through_etcds_proxy(story):
+    migration = Migration(story)
+    source, target = (EtcdProxy(story, side.address, None).address for side in (migration.source, migration.target))
+    importing = Background(story, target, "import", "-source", source, "-follow", "-timeout", "60s")
+    importing.wait_for("at revision")
+    migration.source.ok("put", "later", "v")
+    wait_until(lambda: migration.target("get", "later")[0] == OK, 60, "the change")
+    expect(interrupt(importing, OK).endswith("2 keys and 1 leases\n"), importing.output())
 
 
 def keep_alive(story, client, leases):

@@ -16,6 +16,7 @@ static int compare_ids(const void *a, const void *b) {
 
 static enum cli_exit read_ttls(struct cli_source *source, struct cli_lease_calls *calls) {
     calls->operation = KV_LEASE_READ;
+    calls->is_gentle = true;
     return cli_lease_calls_run(calls, source->asker, "import");
 }
 

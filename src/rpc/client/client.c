@@ -26,6 +26,11 @@
  * window, with which gRPC pings only while no data arrives. */
 static atomic_bool has_missed_ping;
 
+/* A renewal is a stream, and etcd's gRPC proxy ends it without a response once the client has
+ * closed its side. After that has happened, renewals stay open, which takes a second round trip. */
+#define RENEWAL_METHOD "/etcdserverpb.Lease/LeaseKeepAlive"
+static atomic_bool has_lost_renewal;
+
 /* ---- Clients ------------------------------------------------------------------------------- */
 
 /* Replaces the channel; the calls of the old one keep what they need. */
@@ -211,7 +216,19 @@ static void attempt_release(struct rpc_queue *queue, struct rpc__attempt *attemp
     pthread_mutex_unlock(&queue->lock);
 }
 
-/* The whole call in one batch, so that one completion ends it. Takes `body`. */
+static void attempt_run(struct rpc__attempt *attempt, const grpc_op *ops, size_t count) {
+    grpc_call *call = attempt->call;
+    atomic_store_explicit(&attempt->is_handed_over, true, memory_order_release);
+    CHECK(grpc_call_start_batch(call, ops, count, attempt, NULL) == GRPC_CALL_OK);
+}
+
+static void attempt_close(struct rpc__attempt *attempt) {
+    const grpc_op ops[] = {{.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT}, rpc__await_end(&attempt->end)};
+    attempt->is_open = false;
+    attempt_run(attempt, ops, 2);
+}
+
+/* The whole call in one batch, unless it stays open. Takes `body`. */
 static void attempt_start(struct rpc__attempt *attempt, grpc_slice body,
                           const grpc_metadata *metadata, size_t count) {
     grpc_metadata all[RPC__CLIENT_METADATA_MAX];
@@ -229,14 +246,12 @@ static void attempt_start(struct rpc__attempt *attempt, grpc_slice body,
     ops[0].data.send_initial_metadata.metadata = all;
     ops[1].op = GRPC_OP_SEND_MESSAGE;
     ops[1].data.send_message.send_message = message;
-    ops[2].op = GRPC_OP_SEND_CLOSE_FROM_CLIENT;
-    ops[3] = rpc__await_opening(&attempt->end);
-    ops[4].op = GRPC_OP_RECV_MESSAGE;
-    ops[4].data.recv_message.recv_message = &attempt->answer;
+    ops[2] = rpc__await_opening(&attempt->end);
+    ops[3].op = GRPC_OP_RECV_MESSAGE;
+    ops[3].data.recv_message.recv_message = &attempt->answer;
+    ops[4].op = GRPC_OP_SEND_CLOSE_FROM_CLIENT;
     ops[5] = rpc__await_end(&attempt->end);
-    grpc_call *call = attempt->call;
-    atomic_store_explicit(&attempt->is_handed_over, true, memory_order_release);
-    CHECK(grpc_call_start_batch(call, ops, 6, attempt, NULL) == GRPC_CALL_OK);
+    attempt_run(attempt, ops, attempt->is_open ? 4 : 6);
     grpc_byte_buffer_destroy(message);
     grpc_slice_unref(body);
 }
@@ -252,6 +267,8 @@ enum status rpc__client_start(struct rpc_client *client, const char *method, grp
     struct rpc_queue *queue = client->queue;
     attempt->client = client;
     attempt->tag = tag;
+    attempt->is_renewal = client->owns_queue && strcmp(method, RENEWAL_METHOD) == 0;
+    attempt->is_open = attempt->is_renewal && atomic_load(&has_lost_renewal);
     attempt->call =
         grpc_channel_create_call(client->channel, NULL, GRPC_PROPAGATE_DEFAULTS, queue->completions,
                                  grpc_slice_from_static_string(method), NULL,
@@ -337,13 +354,31 @@ static void complete(struct rpc__attempt *attempt, struct rpc_completion *ret_co
     ret_completion->tag = attempt->tag;
     ret_completion->body = bytes_of(NULL, 0);
     rpc__outcome_fill(&attempt->end, &ret_completion->outcome);
-    if (attempt->end.code != GRPC_STATUS_OK)
+    grpc_status_code code = attempt->end.code;
+    if (attempt->is_renewal && attempt->answer == NULL &&
+        (code == GRPC_STATUS_OK || code == GRPC_STATUS_CANCELLED)) {
+        atomic_store(&has_lost_renewal, true);
+        rpc__outcome_set(&ret_completion->outcome, RPC_UNAVAILABLE, false,
+                         "the renewal got no response");
+    }
+    if (ret_completion->outcome.code != RPC_OK)
         return;
     if (attempt->answer == NULL)
         rpc__outcome_set(&ret_completion->outcome, RPC_INTERNAL, false,
                          "status OK without a response");
     else
         ret_completion->body = rpc__buffer_bytes(attempt->answer, &attempt->joined);
+}
+
+/* NULL: none has completed in time. */
+static struct rpc__attempt *await_batch(struct rpc_queue *queue, gpr_timespec until) {
+    grpc_event event = grpc_completion_queue_next(queue->completions, until, NULL);
+    if (event.type == GRPC_QUEUE_TIMEOUT)
+        return NULL;
+    CHECK(event.type == GRPC_OP_COMPLETE);
+    struct rpc__attempt *attempt = event.tag;
+    CHECK(atomic_exchange_explicit(&attempt->is_handed_over, false, memory_order_acquire));
+    return attempt;
 }
 
 enum status rpc_queue_next(struct rpc_queue *queue, uint64_t timeout_ms,
@@ -354,12 +389,11 @@ enum status rpc_queue_next(struct rpc_queue *queue, uint64_t timeout_ms,
     /* gRPC rounds up to whole milliseconds: "now" would wait for the next one. */
     gpr_timespec until =
         timeout_ms > 0 ? rpc__deadline_after(timeout_ms) : gpr_inf_past(GPR_CLOCK_MONOTONIC);
-    grpc_event event = grpc_completion_queue_next(queue->completions, until, NULL);
-    if (event.type == GRPC_QUEUE_TIMEOUT)
+    struct rpc__attempt *attempt;
+    while ((attempt = await_batch(queue, until)) != NULL && attempt->is_open)
+        attempt_close(attempt);
+    if (attempt == NULL)
         return STATUS_TIMEOUT;
-    CHECK(event.type == GRPC_OP_COMPLETE);
-    struct rpc__attempt *attempt = event.tag;
-    CHECK(atomic_exchange_explicit(&attempt->is_handed_over, false, memory_order_acquire));
     pthread_mutex_lock(&queue->lock);
     LIST_REMOVE(attempt, link);
     pthread_mutex_unlock(&queue->lock);

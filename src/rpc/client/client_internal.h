@@ -22,6 +22,8 @@ struct rpc__attempt {
     struct rpc_client *client;
     void *tag;
     grpc_call *call;
+    bool is_renewal; /* of a blocking client */
+    bool is_open;    /* its side is closed only after the response */
     struct rpc__call_end end;
     grpc_byte_buffer *answer; /* NULL: no response arrived */
     grpc_slice joined;        /* the response, if it arrived in several slices */

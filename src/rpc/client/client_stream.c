@@ -26,6 +26,7 @@ struct transfer {
     grpc_byte_buffer *message; /* the newest received; NULL: the stream has ended */
     bool is_resumable;         /* a watch, which its caller continues on a new connection */
     bool may_be_stale;
+    bool stays_open; /* etcd's gRPC proxy ends a stream whose client has closed its side */
     bool is_cancelled;
     bool is_sending;
     bool is_receiving; /* a message is asked for */
@@ -40,7 +41,7 @@ static char status_tag;
 static void send_request(struct transfer *t, grpc_slice body) {
     grpc_op ops[2] = {{.op = GRPC_OP_SEND_MESSAGE}, {.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT}};
     grpc_byte_buffer *request = grpc_raw_byte_buffer_create(&body, 1);
-    size_t count = GRPC_SLICE_IS_EMPTY(t->second) ? 2 : 1;
+    size_t count = t->stays_open ? 1 : 2;
     ops[0].data.send_message.send_message = request;
     CHECK(grpc_call_start_batch(t->call, ops, count, &sent_tag, NULL) == GRPC_CALL_OK);
     grpc_byte_buffer_destroy(request);
@@ -291,6 +292,7 @@ static int64_t watch_etcd(struct rpc_client *client, const struct rpc_watch_requ
                                .context = context,
                                .outcome = &cancelled};
     watch.transfer.is_resumable = !is_of_history;
+    watch.transfer.stays_open = true;
     const grpc_slice second = watch.transfer.second = encode_second(request, is_of_history);
     call(client, "/etcdserverpb.Watch/Watch", rpc__etcd_encode_watch(request, is_of_history),
          &watch.transfer, timeout_ms, UINT64_MAX, ret_outcome);
