@@ -1,8 +1,10 @@
 #include "phalanx/client/batch.h"
 
+#include "os/clock.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
+#include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -11,8 +13,12 @@ _Static_assert(CLI_BATCH_OPS_MAX == CLI_BATCH_LIST_OPS * CLI_BATCH_LIST_OPS,
 _Static_assert(CLI_BATCH_GUARDED_MAX + CLI_BATCH_LIST_OPS <= CLI_BATCH_OPS_MAX,
                "a third level fits");
 
-/* Of keys and values in a transaction, unless what belongs together has more. */
-#define BYTES_USUAL (256 * KIB)
+/* Of keys and values in a transaction, unless what belongs together has more. The bound doubles
+ * after a full transaction that took less than QUICK_MS, and returns to the least after a slow one. */
+#define BYTES_MIN (256 * KIB)
+#define BYTES_MAX (1 * MIB)
+#define QUICK_MS 1000
+#define SLOW_MS 3000
 
 /* What a request needs for an operation besides its strings, at most. */
 #define OP_BYTES ((size_t)64)
@@ -34,6 +40,7 @@ struct cli_batch *cli_batch_new(struct cli_caller *caller, const char *command,
     batch->progress = progress;
     batch->sender = send_unconditionally;
     batch->sender_context = batch;
+    batch->bytes_max = BYTES_MIN;
     return batch;
 }
 
@@ -53,7 +60,17 @@ static size_t bytes_in(const struct kv_op *ops, size_t count) {
     return bytes;
 }
 
+static int compare_keys(const void *a, const void *b) {
+    return bytes_compare(cli_batch_key_of(a), cli_batch_key_of(b));
+}
+
+static void keep_op(void *op) {
+    (void)op;
+}
+
 void cli_batch_discard(struct cli_batch *batch) {
+    tdestroy(batch->keys, keep_op);
+    batch->keys = NULL;
     for (size_t i = 0; i < batch->op_count; i++)
         free((void *)cli_batch_key_of(&batch->ops[i]).data);
     batch->op_count = 0;
@@ -135,6 +152,13 @@ enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, const struct kv_r
     return CLI_EXIT_OK;
 }
 
+static void fit_bytes_max(struct cli_batch *batch, uint64_t took_ms) {
+    if (took_ms > SLOW_MS)
+        batch->bytes_max = BYTES_MIN;
+    else if (took_ms < QUICK_MS && batch->bytes > batch->bytes_max / 2)
+        batch->bytes_max = least(2 * batch->bytes_max, BYTES_MAX);
+}
+
 enum cli_exit cli_batch_send(struct cli_batch *batch) {
     if (batch->op_count == 0)
         return CLI_EXIT_OK;
@@ -145,7 +169,9 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
     struct kv_txn txn = {.success = batch->ops, .success_count = batch->op_count};
     if (batch->op_count > CLI_BATCH_FLAT_MAX)
         txn = cli_batch_nest(batch->ops, batch->op_count, lists);
+    uint64_t sent_at_ms = clock_ms();
     enum cli_exit end = batch->sender(batch->sender_context, command, &txn);
+    fit_bytes_max(batch, clock_ms() - sent_at_ms);
     if (end == CLI_EXIT_OK) {
         batch->sent += batch->op_count;
         cli_progress_add(batch->progress, batch->op_count, batch->bytes);
@@ -155,13 +181,6 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
 }
 
 /* ---- Adding ---------------------------------------------------------------------------------- */
-
-static bool has_key(const struct cli_batch *batch, struct bytes key) {
-    for (size_t i = 0; i < batch->op_count; i++)
-        if (bytes_equal(cli_batch_key_of(&batch->ops[i]), key))
-            return true;
-    return false;
-}
 
 static bool has_queued(const struct kv_op *ops, size_t count) {
     for (size_t i = 0; i < count; i++)
@@ -175,12 +194,12 @@ static bool has_queued(const struct kv_op *ops, size_t count) {
 static bool fits(const struct cli_batch *batch, const struct kv_op *ops, size_t count) {
     if (batch->op_count == 0)
         return true;
-    if (batch->op_count + count > CLI_BATCH_FLAT_MAX ||
-        batch->bytes + bytes_in(ops, count) > BYTES_USUAL ||
+    if (batch->op_count + count > CLI_BATCH_OPS_MAX ||
+        batch->bytes + bytes_in(ops, count) > batch->bytes_max ||
         (batch->has_queued && has_queued(ops, count)))
         return false;
     for (size_t i = 0; i < count; i++)
-        if (has_key(batch, cli_batch_key_of(&ops[i])))
+        if (tfind(&ops[i], &batch->keys, compare_keys) != NULL)
             return false;
     return true;
 }
@@ -201,6 +220,7 @@ static void append(struct cli_batch *batch, const struct kv_op *op) {
         copy->delete.span.key = bytes_of(memory, key.len);
     }
     batch->bytes += key.len + value.len;
+    CHECK(tsearch(copy, &batch->keys, compare_keys) != NULL);
 }
 
 static bool fits_request(const struct kv_op *ops, size_t count) {

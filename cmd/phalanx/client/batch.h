@@ -36,8 +36,10 @@ struct cli_batch {
     int64_t revision;         /* of the target, as last checked */
     bool has_changed_cluster; /* cli_batch_check_cluster() has failed */
     size_t op_count;
-    size_t bytes; /* of their keys and values */
+    size_t bytes;     /* of their keys and values */
+    size_t bytes_max; /* follows the speed of the link */
     bool has_queued;
+    void *keys; /* a tsearch() tree of `ops` */
     struct kv_op
         ops[CLI_BATCH_OPS_MAX]; /* their strings are malloc()ed, a key and its value as one */
 };
