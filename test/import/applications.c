@@ -28,6 +28,8 @@ void applications_write(void) {
         snprintf(key, sizeof key, "key/lock/%" PRIx64, lease);
     if (world_below(4) == 0)
         cluster_delete(world_source(), key);
+    else if (world_below(3) == 0 && cluster_has_key(world_source(), bytes_of_text(key)))
+        cluster_move_to_lease(world_source(), key, lease);
     else
         cluster_put(world_source(), key, value, lease);
     if (lease != 0 && world_below(40) == 0)

@@ -21,6 +21,7 @@ expect_caught "another client's put was undone" comparison_overwrites
 expect_caught 'ordinary faults ended' no_repair
 expect_caught 'ordinary faults ended' compaction_ends_comparison
 expect_caught "another client's key was deleted" other_keys_are_own
+expect_caught 'exit 0, but the lease' leases_are_equal
 expect_caught 'exit 0, but' no_condition
 expect_caught 'exit 0, but' no_fence
 expect_caught 'the source was lost' any_source_cluster

@@ -4,6 +4,7 @@
 #include "world.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct cluster *cluster_new(uint64_t id) {
@@ -97,6 +98,12 @@ void cluster_put(struct cluster *cluster, const char *key, const char *value, in
     int64_t revision = apply(cluster, &op);
     world_trace("cluster %" PRIu64 ": put %s=%s, lease %" PRIx64 ", revision %" PRId64, cluster->id,
                 key, value, lease, revision);
+}
+
+void cluster_move_to_lease(struct cluster *cluster, const char *key, int64_t lease) {
+    char value[32];
+    snprintf(value, sizeof value, "%s", applier_value(cluster->state, key));
+    cluster_put(cluster, key, value, lease);
 }
 
 void cluster_delete(struct cluster *cluster, const char *key) {

@@ -30,6 +30,8 @@ struct kv_response cluster_serve(struct cluster *cluster, const struct kv_reques
 struct kv_request cluster_request_of(const struct kv_txn *txn);
 
 void cluster_put(struct cluster *cluster, const char *key, const char *value, int64_t lease);
+/* Changes only the lease of a key that exists. */
+void cluster_move_to_lease(struct cluster *cluster, const char *key, int64_t lease);
 void cluster_delete(struct cluster *cluster, const char *key);
 void cluster_raise_revision(struct cluster *cluster, int64_t revision, bool compacts);
 void cluster_expire_leases(struct cluster *cluster);

@@ -36,6 +36,7 @@ static const struct plant plants[] = {
     {"any_source_cluster", "the source may become another cluster"},
     {"any_source_revision", "the source's revision may go back"},
     {"read_rule_is_rollback", "an older revision under a read rule counts as a restore"},
+    {"leases_are_equal", "a key that differs only in its lease counts as equal"},
     {"lease_list_is_current", "a lease that a lagging member does not list counts as ended"},
     {"renewals_take_turns", "each renewal takes a round trip of its own"},
 };

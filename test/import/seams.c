@@ -133,6 +133,7 @@ static void serve(const struct server *server, struct kv_request request, const 
                   struct kv_response *ret_response, struct rpc_outcome *ret_outcome) {
     if (txn != NULL)
         request = cluster_request_of(txn);
+    request.page_bytes = 0; /* like etcd */
     if (server->is_learner) {
         (void)fail(ret_outcome, RPC_FAILED_PRECONDITION, true, "rpc not supported for learner");
         return;

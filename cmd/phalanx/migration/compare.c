@@ -58,20 +58,21 @@ static enum cli_exit compare_key(const struct cli_walk *walk) {
     return cli_copy_write(copy, &op, 1);
 }
 
-static enum cli_exit compare_keys(struct cli_copy *copy, const struct cli_copy_source *source) {
+static struct cli_copy_status compare_keys(struct cli_copy *copy,
+                                           const struct cli_copy_source *source) {
     struct cli_walk walk;
     cli_progress_init(&copy->progress, "import: comparing", "keys", false);
     cli_walk_open(&walk, copy, source);
     while (cli_walk_next(&walk)) {
         if (walk.wanted != NULL)
             cli_progress_add(&copy->progress, 1, walk.wanted->key.len + walk.wanted->value.len);
-        walk.end = compare_key(&walk);
+        walk.status.end = compare_key(&walk);
     }
-    enum cli_exit end = cli_walk_close(&walk);
-    if (end == CLI_EXIT_OK)
-        end = cli_batch_send(copy->batch);
+    struct cli_copy_status status = cli_walk_close(&walk);
+    if (status.end == CLI_EXIT_OK)
+        status.end = cli_batch_send(copy->batch);
     cli_progress_close(&copy->progress);
-    return end;
+    return status;
 }
 
 /* This comes last, because a lease can take its keys away after they were read. It also leaves the
@@ -93,19 +94,22 @@ static enum cli_exit compare_leases(struct cli_copy *copy, const struct cli_copy
     return end;
 }
 
-enum cli_exit cli_copy_compare(struct cli_copy *copy, const struct cli_copy_source *source) {
+struct cli_copy_status cli_copy_compare(struct cli_copy *copy,
+                                        const struct cli_copy_source *source) {
     if (PLANTED(no_comparison))
-        return CLI_EXIT_OK;
+        return (struct cli_copy_status){.end = CLI_EXIT_OK};
     cli_batch_discard(copy->batch);
-    enum cli_exit end = cli_copy_check_cluster(copy);
-    if (end == CLI_EXIT_OK)
-        end = cli_guard_fence(&copy->guard, copy->command);
-    for (bool has_repaired = true; has_repaired && end == CLI_EXIT_OK;) {
+    struct cli_copy_status status = {.end = cli_copy_check_cluster(copy)};
+    if (status.end == CLI_EXIT_OK)
+        status.end = cli_guard_fence(&copy->guard, copy->command);
+    for (bool has_repaired = true; has_repaired && status.end == CLI_EXIT_OK;) {
         uint64_t sent_before = copy->batch->sent;
-        end = compare_keys(copy, source);
+        status = compare_keys(copy, source);
         has_repaired = copy->batch->sent > sent_before;
     }
-    return end == CLI_EXIT_OK ? compare_leases(copy, source) : end;
+    if (status.end == CLI_EXIT_OK)
+        status.end = compare_leases(copy, source);
+    return status;
 }
 
 /* ---- Without the source's keys --------------------------------------------------------------- */
@@ -114,14 +118,15 @@ static void rewind_nothing(void *context) {
     (void)context;
 }
 
-static enum cli_exit next_of_nothing(void *context, const struct kv_item **ret_item) {
+static struct cli_copy_status next_of_nothing(void *context, const struct kv_item **ret_item) {
     (void)context;
     *ret_item = NULL;
-    return CLI_EXIT_OK;
+    return (struct cli_copy_status){.end = CLI_EXIT_OK};
 }
 
-enum cli_exit cli_copy_compare_checksums(struct cli_copy *copy,
-                                         const struct cli_copy_source *source, bool *ret_is_equal) {
+struct cli_copy_status cli_copy_compare_checksums(struct cli_copy *copy,
+                                                  const struct cli_copy_source *source,
+                                                  bool *ret_is_equal) {
     const struct cli_copy_source nothing = {.rewind = rewind_nothing, .next = next_of_nothing};
     const struct cli_checksums *checksums = &copy->checksums;
     size_t matched = 0;
@@ -138,9 +143,11 @@ enum cli_exit cli_copy_compare_checksums(struct cli_copy *copy,
         else
             has_wrong_key = !cli_walk_keep(&walk);
     }
-    enum cli_exit end = cli_walk_close(&walk);
+    struct cli_copy_status status = cli_walk_close(&walk);
     cli_progress_close(&copy->progress);
     copy->source_count = checksums->count;
     *ret_is_equal = !has_wrong_key && matched == checksums->count;
-    return end == CLI_EXIT_OK && *ret_is_equal ? compare_leases(copy, source) : end;
+    if (status.end == CLI_EXIT_OK && *ret_is_equal)
+        status.end = compare_leases(copy, source);
+    return status;
 }

@@ -13,6 +13,7 @@ enum cli_exit cli_copy_init(struct cli_copy *copy, const struct cli_flags *flags
         .mode = flags->replaces ? CLI_COPY_REPLACE
                 : flags->merges ? CLI_COPY_MERGE
                                 : CLI_COPY_ALONE,
+        .keeps_revision = flags->has_no_bump,
     };
     copy->batch = cli_batch_new(caller, command, &copy->progress);
     cli_guard_init(&copy->guard, copy->batch, &copy->own);
@@ -49,9 +50,9 @@ enum cli_exit cli_copy_write(struct cli_copy *copy, const struct kv_op *ops, siz
 /* ---- Checking -------------------------------------------------------------------------------- */
 
 /* Nothing may be lost by copying into the cluster: each key there is that of the source. */
-enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source *source) {
+struct cli_copy_status cli_copy_check(struct cli_copy *copy, const struct cli_copy_source *source) {
     if (copy->mode != CLI_COPY_ALONE || copy->is_checked)
-        return CLI_EXIT_OK;
+        return (struct cli_copy_status){.end = CLI_EXIT_OK};
     struct cli_walk walk;
     cli_walk_open(&walk, copy, source);
     while (cli_walk_next(&walk) && walk.target_head != NULL) {
@@ -61,9 +62,9 @@ enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source
         cli_error("%s: the cluster has other keys, and nothing was changed: -merge keeps them, "
                   "-replace deletes them",
                   copy->command);
-        walk.end = CLI_EXIT_PRECONDITION;
+        walk.status.end = CLI_EXIT_PRECONDITION;
     }
-    copy->is_checked = walk.end == CLI_EXIT_OK;
+    copy->is_checked = walk.status.end == CLI_EXIT_OK;
     if (copy->is_checked)
         cli_own_writes_add_revisions(&copy->own, 0, walk.pager.request.range.revision);
     return cli_walk_close(&walk);
@@ -172,7 +173,7 @@ static enum cli_exit copy_key(const struct cli_walk *walk, struct places *places
     return CLI_EXIT_OK;
 }
 
-enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source) {
+struct cli_copy_status cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source) {
     struct places places = {0};
     struct cli_walk walk;
     copy->present_count = copy->leaseless_count = 0;
@@ -180,17 +181,17 @@ enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *
     cli_batch_discard(copy->batch); /* what a failed attempt has left is out of date */
     enum cli_exit end = cli_guard_fence(&copy->guard, copy->command);
     if (end != CLI_EXIT_OK)
-        return end;
+        return (struct cli_copy_status){.end = end};
     cli_progress_init(&copy->progress, copy->command, "keys", false);
     cli_walk_open(&walk, copy, source);
     while (cli_walk_next(&walk))
-        walk.end = copy_key(&walk, &places);
-    end = cli_walk_close(&walk);
-    if (end == CLI_EXIT_OK)
-        end = put_places(copy, &places);
-    if (end == CLI_EXIT_OK)
-        end = cli_batch_send(copy->batch);
+        walk.status.end = copy_key(&walk, &places);
+    struct cli_copy_status status = cli_walk_close(&walk);
+    if (status.end == CLI_EXIT_OK)
+        status.end = put_places(copy, &places);
+    if (status.end == CLI_EXIT_OK)
+        status.end = cli_batch_send(copy->batch);
     close_places(&places);
     cli_progress_close(&copy->progress);
-    return end;
+    return status;
 }

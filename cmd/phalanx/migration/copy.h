@@ -9,13 +9,21 @@
 #include "phalanx/migration/guard.h"
 #include "phalanx/migration/leases.h"
 
+enum cli_copy_side { CLI_NEITHER_SIDE, CLI_SOURCE_SIDE, CLI_TARGET_SIDE };
+
+/* The result of work that reads many keys at one revision. */
+struct cli_copy_status {
+    enum cli_exit end;
+    enum cli_copy_side compacted; /* it has failed because this side no longer has that revision */
+};
+
 /* Where the keys come from. */
 struct cli_copy_source {
     void *context;
     /* Begin with the first key, or begin again. */
     void (*rewind)(void *context);
     /* The next one in order, borrowed until the next call; NULL: there is none. */
-    enum cli_exit (*next)(void *context, const struct kv_item **ret_item);
+    struct cli_copy_status (*next)(void *context, const struct kv_item **ret_item);
     /* These two are NULL if the source's leases cannot change. The first is called before an item
      * is copied or compared whose lease is not carried. The second asks for the present state of a
      * lease. */
@@ -40,15 +48,13 @@ struct cli_checksums {
 struct cli_copy {
     const char *command;
     enum cli_copy_mode mode;
+    bool keeps_revision;       /* also if it is below the source's */
     struct cli_caller *reader; /* of the cluster, while the batch writes */
     struct cli_batch *batch;
     struct cli_guard guard;
     struct cli_leases leases;
     struct cli_own_writes own;
     bool is_checked; /* cli_copy_check() has passed */
-    /* A copy or a comparison has failed because the target has compacted the revision that it was
-     * reading. Whoever repeats it clears this. */
-    bool is_compacted;
     struct cli_progress progress;
     /* Results of the last copy or comparison: */
     uint64_t source_count;     /* keys of the source */
@@ -69,21 +75,23 @@ void cli_copy_close(struct cli_copy *copy);
 
 /* Whether the source may be copied into the cluster. Changes nothing.
  * CLI_EXIT_PRECONDITION: CLI_COPY_ALONE has found another key. Once passed, it always passes. */
-enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source *source);
+struct cli_copy_status cli_copy_check(struct cli_copy *copy, const struct cli_copy_source *source);
 
 /* CLI_EXIT_PRECONDITION  CLI_COPY_ALONE would overwrite another client's write.
  * CLI_EXIT_NOT_FOUND     a put has named a lease that the target has lost. */
-enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source);
+struct cli_copy_status cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source);
 
 /* Succeeds only if the target has all keys, values and leases of the source, and no other keys than
  * those that the mode keeps. It repairs what a late attempt of its own has written, and nothing
  * else. CLI_EXIT_ERROR: they differ, and a line on stderr names a key or a lease. */
-enum cli_exit cli_copy_compare(struct cli_copy *copy, const struct cli_copy_source *source);
+struct cli_copy_status cli_copy_compare(struct cli_copy *copy,
+                                        const struct cli_copy_source *source);
 
 /* The same for a source that has compacted the revision of the last copy, if nothing was written
  * since. A checksum cannot name a key, so keys that differ only make `ret_is_equal` false. */
-enum cli_exit cli_copy_compare_checksums(struct cli_copy *copy,
-                                         const struct cli_copy_source *source, bool *ret_is_equal);
+struct cli_copy_status cli_copy_compare_checksums(struct cli_copy *copy,
+                                                  const struct cli_copy_source *source,
+                                                  bool *ret_is_equal);
 uint64_t cli_copy_checksum(struct bytes key, struct bytes value, int64_t lease);
 
 /* The operation that gives the target this item of the source. It borrows from the item. */
@@ -95,7 +103,8 @@ enum cli_exit cli_copy_write(struct cli_copy *copy, const struct kv_op *ops, siz
 
 /* Fails if the target has become another cluster. */
 enum cli_exit cli_copy_check_cluster(struct cli_copy *copy);
-/* Raise the cluster's revision if it is below the source's. */
+/* Raise the cluster's revision if it is below the source's. Fails if the user may not. etcd cannot
+ * raise it at all, which only gets a warning. */
 enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision);
 
 /* ---- summary.c ------------------------------------------------------------------------------- */

@@ -123,9 +123,10 @@ static void rewind_keys(void *context) {
     cli_source_rewind(&mirror->source, mirror->state == COMPARING ? mirror->applied : 0);
 }
 
-static enum cli_exit next_key(void *context, const struct kv_item **ret_item) {
+static struct cli_copy_status next_key(void *context, const struct kv_item **ret_item) {
     struct mirror *mirror = context;
-    return signals > 1 ? CLI_EXIT_ERROR : cli_source_next(&mirror->source, ret_item);
+    return signals > 1 ? (struct cli_copy_status){.end = CLI_EXIT_ERROR}
+                       : cli_source_next(&mirror->source, ret_item);
 }
 
 static enum cli_exit carry_lease(void *context, const struct kv_item *item) {
@@ -143,13 +144,11 @@ static struct cli_copy_source keys_of(struct mirror *mirror) {
 }
 
 /* Whether a compaction has ended the copy or the comparison. If so, this says that it restarts. */
-static bool take_compaction(struct mirror *mirror) {
-    bool is_compacted = mirror->source.is_compacted || mirror->copy.is_compacted;
-    if (is_compacted)
+static bool tell_compaction(struct cli_copy_status status) {
+    if (status.compacted != CLI_NEITHER_SIDE)
         cli_error("import: the %s has compacted that revision: continuing with a newer one",
-                  mirror->source.is_compacted ? "source" : "target");
-    mirror->source.is_compacted = mirror->copy.is_compacted = false;
-    return is_compacted;
+                  status.compacted == CLI_SOURCE_SIDE ? "source" : "target");
+    return status.compacted != CLI_NEITHER_SIDE;
 }
 
 static enum cli_exit sync_leases(struct mirror *mirror) {
@@ -158,16 +157,18 @@ static enum cli_exit sync_leases(struct mirror *mirror) {
     return end;
 }
 
-/* Both sides are checked before anything is written. */
-static enum cli_exit prepare_copy(struct mirror *mirror, const struct cli_copy_source *keys) {
-    struct cli_copy *copy = &mirror->copy;
-    enum cli_exit end = cli_copy_check_cluster(copy);
+static struct cli_copy_status check_sides(struct mirror *mirror,
+                                          const struct cli_copy_source *keys) {
+    enum cli_exit end = cli_copy_check_cluster(&mirror->copy);
     if (end == CLI_EXIT_OK)
         end = cli_source_find_revision(&mirror->source);
-    if (end == CLI_EXIT_OK)
-        end = cli_copy_check(copy, keys);
-    if (end == CLI_EXIT_OK)
-        end = cli_copy_pass_revision(copy, mirror->source.revision);
+    return end == CLI_EXIT_OK ? cli_copy_check(&mirror->copy, keys)
+                              : (struct cli_copy_status){.end = end};
+}
+
+static enum cli_exit prepare_copy(struct mirror *mirror) {
+    struct cli_copy *copy = &mirror->copy;
+    enum cli_exit end = cli_copy_pass_revision(copy, mirror->source.revision);
     if (end == CLI_EXIT_OK)
         end = cli_leases_renew_all(&copy->leases);
     if (end != CLI_EXIT_OK)
@@ -176,23 +177,31 @@ static enum cli_exit prepare_copy(struct mirror *mirror, const struct cli_copy_s
     return sync_leases(mirror);
 }
 
-/* CLI_EXIT_NOT_FOUND: the target has lost a lease meanwhile. */
-static enum cli_exit copy_keys(struct mirror *mirror) {
-    const struct cli_copy_source keys = keys_of(mirror);
+static enum cli_exit finish_copy(struct mirror *mirror) {
     struct cli_copy *copy = &mirror->copy;
-    enum cli_exit end = prepare_copy(mirror, &keys);
-    if (end == CLI_EXIT_OK)
-        end = cli_copy_run(copy, &keys);
-    if (end == CLI_EXIT_OK)
-        end = cli_leases_renew_all(&copy->leases);
-    if (end == CLI_EXIT_OK && copy->leases.lost_count > 0) {
+    enum cli_exit end = cli_leases_renew_all(&copy->leases);
+    if (end != CLI_EXIT_OK)
+        return end;
+    if (copy->leases.lost_count > 0) {
         cli_error("import: a lease expired on the target during the copy, so keys may be missing");
         return CLI_EXIT_NOT_FOUND;
     }
-    if (end != CLI_EXIT_OK)
-        return end;
     mirror->applied = mirror->source.pager.request.range.revision;
     return cli_leases_revoke_ended(&copy->leases, mirror->applied);
+}
+
+/* Both sides are checked before anything is written.
+ * CLI_EXIT_NOT_FOUND: the target has lost a lease meanwhile. */
+static struct cli_copy_status copy_keys(struct mirror *mirror) {
+    const struct cli_copy_source keys = keys_of(mirror);
+    struct cli_copy_status status = check_sides(mirror, &keys);
+    if (status.end == CLI_EXIT_OK)
+        status.end = prepare_copy(mirror);
+    if (status.end == CLI_EXIT_OK)
+        status = cli_copy_run(&mirror->copy, &keys);
+    if (status.end == CLI_EXIT_OK)
+        status.end = finish_copy(mirror);
+    return status;
 }
 
 static void print_copy(const struct mirror *mirror) {
@@ -211,7 +220,8 @@ static void begin_following(struct mirror *mirror) {
 
 static void run_copying(struct mirror *mirror) {
     bool follows = mirror->flags->follows;
-    enum cli_exit end = copy_keys(mirror);
+    const struct cli_copy_status status = copy_keys(mirror);
+    enum cli_exit end = status.end;
     if (end == CLI_EXIT_OK && follows) {
         begin_following(mirror);
     } else if (end == CLI_EXIT_OK) {
@@ -219,7 +229,7 @@ static void run_copying(struct mirror *mirror) {
     } else if (end == CLI_EXIT_NOT_FOUND && (follows || ++mirror->loss_count < LOSSES_MAX)) {
         cli_error("import: comparing all keys again");
         enter(mirror, COPYING);
-    } else if (take_compaction(mirror) || waits_for(mirror, end)) {
+    } else if (tell_compaction(status) || waits_for(mirror, end)) {
         enter(mirror, COPYING);
     } else {
         fail(mirror, end);
@@ -228,39 +238,40 @@ static void run_copying(struct mirror *mirror) {
 
 /* A busy source may keep each revision long enough for the copy, but never for the comparison too.
  * More copies would then never end. */
-static enum cli_exit compare_checksums(struct mirror *mirror, const struct cli_copy_source *keys) {
-    mirror->source.is_compacted = false;
+static struct cli_copy_status compare_checksums(struct mirror *mirror,
+                                                const struct cli_copy_source *keys) {
     /* A source that has gone back lacks the revision too. */
-    enum cli_exit end = cli_source_find_revision(&mirror->source);
-    if (end != CLI_EXIT_OK)
-        return end;
+    struct cli_copy_status status = {.end = cli_source_find_revision(&mirror->source)};
+    if (status.end != CLI_EXIT_OK)
+        return status;
     cli_error("import: the source has compacted that revision: comparing the target with "
               "checksums of the copied keys");
     bool is_equal;
-    end = cli_copy_compare_checksums(&mirror->copy, keys, &is_equal);
-    if (end != CLI_EXIT_OK || is_equal)
-        return end;
-    mirror->source.is_compacted = true; /* only another copy can find the key that differs */
-    return CLI_EXIT_ERROR;
+    status = cli_copy_compare_checksums(&mirror->copy, keys, &is_equal);
+    if (status.end != CLI_EXIT_OK || is_equal)
+        return status;
+    /* Only another copy can find the key that differs. */
+    return (struct cli_copy_status){CLI_EXIT_ERROR, CLI_SOURCE_SIDE};
 }
 
 static void run_comparing(struct mirror *mirror) {
     const struct cli_copy_source keys = keys_of(mirror);
     bool follows = mirror->flags->follows;
-    enum cli_exit end = cli_copy_compare(&mirror->copy, &keys);
-    if (mirror->source.is_compacted && !follows && ++mirror->compaction_count >= COMPACTIONS_MAX)
-        end = compare_checksums(mirror, &keys);
-    if (end == CLI_EXIT_OK && follows) {
+    struct cli_copy_status status = cli_copy_compare(&mirror->copy, &keys);
+    if (status.compacted == CLI_SOURCE_SIDE && !follows &&
+        ++mirror->compaction_count >= COMPACTIONS_MAX)
+        status = compare_checksums(mirror, &keys);
+    if (status.end == CLI_EXIT_OK && follows) {
         /* A batch merges revisions, so the target's revision may have fallen behind. */
         mirror->copy.raised_revision = 0;
-        end = cli_copy_pass_revision(&mirror->copy, mirror->source.revision);
+        status.end = cli_copy_pass_revision(&mirror->copy, mirror->source.revision);
     }
-    if (end == CLI_EXIT_OK)
+    if (status.end == CLI_EXIT_OK)
         enter(mirror, IN_SYNC);
-    else if (take_compaction(mirror) && !PLANTED(compaction_ends_comparison))
+    else if (tell_compaction(status) && !PLANTED(compaction_ends_comparison))
         enter(mirror, follows ? FOLLOWING : COPYING);
     else
-        fail(mirror, end);
+        fail(mirror, status.end);
 }
 
 /* ---- Following ------------------------------------------------------------------------------- */

@@ -29,11 +29,12 @@ static void rewind_file(void *context) {
     ((struct import *)context)->item = (struct kv_item){0};
 }
 
-static enum cli_exit next_in_file(void *context, const struct kv_item **ret_item) {
+static struct cli_copy_status next_in_file(void *context, const struct kv_item **ret_item) {
     struct import *import = context;
     enum status status = kv_load_next_item(import->machine, &import->item);
     *ret_item = status == STATUS_OK ? &import->item : NULL;
-    return status == STATUS_OK || status == STATUS_NOT_FOUND ? CLI_EXIT_OK : cannot_read(status);
+    bool is_read = status == STATUS_OK || status == STATUS_NOT_FOUND;
+    return (struct cli_copy_status){.end = is_read ? CLI_EXIT_OK : cannot_read(status)};
 }
 
 static void print(struct import *import) {
@@ -78,14 +79,14 @@ static enum cli_exit copy_file(struct import *import) {
     struct cli_copy *copy = &import->copy;
     enum cli_exit end = cli_copy_check_cluster(copy);
     if (end == CLI_EXIT_OK)
-        end = cli_copy_check(copy, &source);
+        end = cli_copy_check(copy, &source).end;
     if (end == CLI_EXIT_OK)
         end = cli_copy_pass_revision(copy, kv_machine_meta(import->machine)->revision);
     if (end == CLI_EXIT_OK)
         end = hold_leases(import);
     if (end == CLI_EXIT_OK)
-        end = cli_copy_run(copy, &source);
-    return end == CLI_EXIT_OK ? cli_copy_compare(copy, &source) : end;
+        end = cli_copy_run(copy, &source).end;
+    return end == CLI_EXIT_OK ? cli_copy_compare(copy, &source).end : end;
 }
 
 static enum cli_exit import_file(void *context, struct cli_caller *caller) {

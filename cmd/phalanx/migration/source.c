@@ -111,10 +111,13 @@ void cli_source_rewind(struct cli_source *source, int64_t revision) {
     cli_pager_init(&source->pager, source->reader, "import", &all, revision);
 }
 
-enum cli_exit cli_source_next(struct cli_source *source, const struct kv_item **ret_item) {
+struct cli_copy_status cli_source_next(struct cli_source *source, const struct kv_item **ret_item) {
     struct cli_pager *pager = &source->pager;
     bool reads_page = pager->taken == pager->page.result.item_count && !pager->is_at_end;
     enum cli_exit end = cli_pager_next(pager, ret_item);
-    source->is_compacted = cli_caller_code(source->reader) == RPC_OUT_OF_RANGE;
-    return end == CLI_EXIT_OK && reads_page ? check_response(source, &pager->page) : end;
+    if (end != CLI_EXIT_OK && cli_caller_code(source->reader) == RPC_OUT_OF_RANGE)
+        return (struct cli_copy_status){end, CLI_SOURCE_SIDE};
+    if (end == CLI_EXIT_OK && reads_page)
+        end = check_response(source, &pager->page);
+    return (struct cli_copy_status){.end = end};
 }

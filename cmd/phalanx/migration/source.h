@@ -8,7 +8,7 @@
 #define PHALANX_CLI_SOURCE_H
 
 #include "phalanx/client/pager.h"
-#include "phalanx/migration/leases.h"
+#include "phalanx/migration/copy.h"
 
 struct cli_source {
     struct cli_caller *reader; /* for its pages and its changes */
@@ -16,8 +16,6 @@ struct cli_source {
     struct cli_pager pager;
     uint64_t cluster_id; /* 0: not known yet */
     int64_t revision;    /* the highest that it has reported */
-    /* A page has failed because its revision was compacted. Whoever reads again clears this. */
-    bool is_compacted;
 };
 
 /* False: the flags are invalid, and a line on stderr says why. To be closed in any case. */
@@ -37,7 +35,7 @@ bool cli_source_check_server(struct cli_source *source, struct rpc_client *clien
 
 /* Begins to read all keys at a revision; 0: at the newest. The rest is as cli_pager_next(). */
 void cli_source_rewind(struct cli_source *source, int64_t revision);
-enum cli_exit cli_source_next(struct cli_source *source, const struct kv_item **ret_item);
+struct cli_copy_status cli_source_next(struct cli_source *source, const struct kv_item **ret_item);
 
 /* ---- source_leases.c ------------------------------------------------------------------------- */
 

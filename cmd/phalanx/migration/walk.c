@@ -4,15 +4,16 @@
 #include "phalanx/client/messages.h"
 
 static void advance_source(struct cli_walk *walk) {
-    if (walk->end == CLI_EXIT_OK)
-        walk->end = walk->source->next(walk->source->context, &walk->source_head);
+    if (walk->status.end == CLI_EXIT_OK)
+        walk->status = walk->source->next(walk->source->context, &walk->source_head);
 }
 
 static void advance_target(struct cli_walk *walk) {
-    if (walk->end != CLI_EXIT_OK)
+    if (walk->status.end != CLI_EXIT_OK)
         return;
-    walk->end = cli_pager_next(&walk->pager, &walk->target_head);
-    walk->copy->is_compacted = cli_caller_code(walk->pager.caller) == RPC_OUT_OF_RANGE;
+    walk->status.end = cli_pager_next(&walk->pager, &walk->target_head);
+    if (walk->status.end != CLI_EXIT_OK && cli_caller_code(walk->pager.caller) == RPC_OUT_OF_RANGE)
+        walk->status.compacted = CLI_TARGET_SIDE;
 }
 
 void cli_walk_open(struct cli_walk *walk, struct cli_copy *copy,
@@ -31,10 +32,10 @@ bool cli_walk_next(struct cli_walk *walk) {
         advance_source(walk);
     if (walk->found != NULL)
         advance_target(walk);
-    if (walk->end == CLI_EXIT_OK)
-        walk->end = cli_leases_renew(&walk->copy->leases);
+    if (walk->status.end == CLI_EXIT_OK)
+        walk->status.end = cli_leases_renew(&walk->copy->leases);
     const struct kv_item *wanted = walk->source_head, *found = walk->target_head;
-    if (walk->end != CLI_EXIT_OK || (wanted == NULL && found == NULL))
+    if (walk->status.end != CLI_EXIT_OK || (wanted == NULL && found == NULL))
         return false;
     int order = wanted != NULL && found != NULL ? bytes_compare(wanted->key, found->key) : 0;
     walk->wanted = order <= 0 ? wanted : NULL;
@@ -43,9 +44,9 @@ bool cli_walk_next(struct cli_walk *walk) {
     return true;
 }
 
-enum cli_exit cli_walk_close(struct cli_walk *walk) {
+struct cli_copy_status cli_walk_close(struct cli_walk *walk) {
     cli_pager_close(&walk->pager);
-    return walk->end;
+    return walk->status;
 }
 
 enum cli_exit cli_walk_carry_lease(const struct cli_walk *walk) {
@@ -59,7 +60,8 @@ enum cli_exit cli_walk_carry_lease(const struct cli_walk *walk) {
 bool cli_walk_is_equal(const struct cli_walk *walk) {
     return walk->wanted != NULL && walk->found != NULL &&
            bytes_equal(walk->wanted->value, walk->found->value) &&
-           cli_copy_put_of(walk->copy, walk->wanted).put.lease == walk->found->lease;
+           (cli_copy_put_of(walk->copy, walk->wanted).put.lease == walk->found->lease ||
+            PLANTED(leases_are_equal));
 }
 
 bool cli_walk_keep(const struct cli_walk *walk) {

@@ -15,15 +15,16 @@ struct cli_walk {
     /* The lowest key of each side that has not been passed. NULL: that side has no more. */
     const struct kv_item *source_head;
     const struct kv_item *target_head;
-    enum cli_exit end; /* the walk stops once this is not CLI_EXIT_OK; its user may set it */
+    /* The walk stops once `end` is not CLI_EXIT_OK. Its user may set that. */
+    struct cli_copy_status status;
 };
 
 void cli_walk_open(struct cli_walk *walk, struct cli_copy *copy,
                    const struct cli_copy_source *source);
 /* Moves to the next key, and renews the leases that are due. False: the walk is over. */
 bool cli_walk_next(struct cli_walk *walk);
-/* Returns `end`. */
-enum cli_exit cli_walk_close(struct cli_walk *walk);
+/* Returns `status`. */
+struct cli_copy_status cli_walk_close(struct cli_walk *walk);
 
 /* Holds the lease of the current key, if that is new. Call it before the functions below, which
  * ignore a lease that is not carried. As cli_caller_etcd(). */
