@@ -10,7 +10,7 @@ from support.background import Background
 from support.cluster import Port
 from support.links import Links
 from support.relay import Relay
-from support.shell import PRECONDITION, USAGE, Shell
+from support.shell import ERROR, PRECONDITION, USAGE, Shell
 from support.story import CLI, wait_until
 
 
@@ -191,6 +191,31 @@ def the_revision_does_not_go_back_at_the_switch(story):
     wait_until(lambda: Shell(target.address)("get", "key-19")[0] == 0, 60, "the last change")
     mirror.end()
     expect(target.put("next", "").revision > last)
+
+
+def require_users(sh):
+    """Ann may read and write all keys, but lacks the role root."""
+    for words in ("user add root:secret", "user grant root root", "user add ann:secret", "role add all",
+                  "role grant all readwrite -hex 00 00", "user grant ann all", "auth enable"):
+        sh.ok(*words.split())
+
+
+@test
+def names_the_flags_that_a_source_and_a_target_with_users_need(story):
+    source, target = (Shell(story.server(BCRYPT_COST=4).start().address) for _ in range(2))
+    for value in "12":
+        source.ok("put", "a", value)
+    require_users(source)
+    require_users(target)
+    words = ["import", "-source", source.address]
+    target.fails(ERROR, *words, says=["log in with -user"])
+    words += ["-user", "ann:secret"]
+    target.fails(ERROR, *words, says=["-source-user"])
+    words += ["-source-user", "ann:secret"]
+    target.fails(ERROR, *words, says=["the role root", "-no-bump"])
+    expect(target.ok("export", "-user", "ann:secret") == b"")
+    expect(b"raised" not in target.ok(*words, "-no-bump"))
+    expect(target.ok("export", "-user", "ann:secret") == b"a\t2\n")
 
 
 if __name__ == "__main__":

@@ -132,7 +132,8 @@ static void pursue(struct pursuit *p, bool may_repeat, cli_attempt *attempt, voi
 
 static struct failure describe_failures(const struct pursuit *p, enum cli_exit end) {
     struct cli_caller *caller = p->caller;
-    struct failure text = cli_describe_failures(caller->addresses, caller->failures, p->asked, end);
+    struct failure text = cli_describe_failures(caller->addresses, caller->failures, p->asked, end,
+                                                caller->is_source);
     if (p->outcome.code == RPC_PERMISSION_DENIED)
         cli_denial_explain(caller->login.user, p->request, p->txn, &text);
     return text;
@@ -155,9 +156,10 @@ static bool note_failure(const struct pursuit *p) {
 static enum cli_exit conclude(const struct pursuit *p, const char *command,
                               const struct cli_advice *advice, const char *more) {
     enum cli_exit end = cli_retry_exit(&p->retry);
-    bool is_expected = p->outcome.code == p->caller->expected || p->caller->was_too_large;
+    bool is_expected =
+        (p->caller->expected & 1U << p->outcome.code) != 0 || p->caller->was_too_large;
     p->caller->expects_too_large = false;
-    p->caller->expected = RPC_OK;
+    p->caller->expected = 0;
     p->caller->was_retried = p->sent_count > 0;
     if (cli_remedy_of(&p->outcome) == CLI_FINAL)
         cli_refusal_note_success(&p->caller->refusal, p->begun_at_ms);
@@ -165,6 +167,8 @@ static enum cli_exit conclude(const struct pursuit *p, const char *command,
         p->caller->failure = describe_failures(p, end);
     if (end == CLI_EXIT_OK || is_expected)
         return end;
+    if (p->caller->is_source)
+        advice = &cli_source_advice;
     if (!note_failure(p) || p->caller->use == RPC_USE_REQUESTS)
         cli_error("%s: %s%s%s", command, p->caller->failure.text, cli_advice_on(advice, end), more);
     return end;

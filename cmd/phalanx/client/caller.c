@@ -28,18 +28,19 @@
 /* It may be a URL, as for etcdctl; but unix:2379 is a host and a port. tls.h decides about TLS, for
  * all addresses alike. */
 static bool add_server(struct cli_caller *caller, const char *address, size_t len) {
-    const char *rest = address;
+    const char *rest = address, *flag = caller->is_source ? "-source" : "-addr";
     struct url url;
     if (memchr(address, '/', len) != NULL && url_take(&rest, &url)) {
         address = url.address;
         len = strlen(address);
     }
     if (caller->count == CLI_ADDRESSES_MAX) {
-        cli_error("-addr: at most %zu addresses", CLI_ADDRESSES_MAX);
+        cli_error("%s: at most %zu addresses", flag, CLI_ADDRESSES_MAX);
         return false;
     }
     if (memchr(address, '@', len) != NULL && address_socket_path(address) == NULL) {
-        cli_error("-addr: must not contain a user or a password; give them with -user");
+        cli_error("%s: must not contain a user or a password; give them with %s", flag,
+                  caller->is_source ? "-source-user" : "-user");
         return false;
     }
     char(*copy)[ADDRESS_BYTES_MAX] = &caller->addresses[caller->count];
@@ -49,7 +50,7 @@ static bool add_server(struct cli_caller *caller, const char *address, size_t le
             cli_pool_new(copy, 1, caller->credentials, RPC_USE_PROBES);
         return true;
     }
-    cli_error_hiding_secrets("-addr: %.*s: must be host:port or [IPv6]:port", (int)len, address);
+    cli_error_hiding_secrets("%s: %.*s: must be host:port or [IPv6]:port", flag, (int)len, address);
     return false;
 }
 
@@ -63,6 +64,7 @@ static struct cli_caller *caller_new(const struct cli_flags *flags,
     caller->use = RPC_USE_REQUESTS;
     caller->credentials = credentials;
     caller->owns_credentials = owns_credentials;
+    caller->is_source = flags->addresses == flags->source;
     caller->login = cli_login_of(flags);
     for (const char *address = flags->addresses;; address++) {
         size_t len = strcspn(address, ",");
@@ -126,7 +128,7 @@ void cli_caller_pin(struct cli_caller *caller, const char *ip) {
 }
 
 void cli_caller_expect(struct cli_caller *caller, enum rpc_code code) {
-    caller->expected = code;
+    caller->expected |= 1U << code;
 }
 
 void cli_caller_expect_too_large(struct cli_caller *caller) {

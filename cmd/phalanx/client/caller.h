@@ -101,7 +101,7 @@ void cli_caller_stay_in(struct cli_caller *caller, uint64_t cluster_id);
 /* When its current connection was dialed; 0: there is none. */
 uint64_t cli_caller_dialed_at_ms(const struct cli_caller *caller);
 
-/* The next request may end like this: then there is no line. */
+/* The next request may end like this: then there is no line. Several calls add up. */
 void cli_caller_expect(struct cli_caller *caller, enum rpc_code code);
 
 /* The next request may exceed a server's limit on bytes or operations. Then it is not repeated,

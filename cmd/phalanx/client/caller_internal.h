@@ -13,11 +13,12 @@ struct cli_caller {
     enum rpc_client_use use;
     struct rpc_credentials *credentials; /* NULL: plaintext */
     bool owns_credentials;
+    bool is_source; /* of an import: messages name its own flags */
     struct cli_login login;
     struct cli_pool *pool;
     size_t count;
     enum rpc_code code;     /* of the newest attempt */
-    enum rpc_code expected; /* of the next request; RPC_OK: nothing special */
+    uint32_t expected;      /* the next request's expected codes, one bit each */
     bool expects_too_large; /* likewise */
     bool was_too_large;     /* the newest request, if that was expected */
     bool was_retried;       /* the newest request */

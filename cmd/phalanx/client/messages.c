@@ -32,6 +32,11 @@ const struct cli_advice cli_users_advice = {
     "; it may have been applied: check before you retry",
 };
 
+const struct cli_advice cli_source_advice = {"; try again, or use other servers with -source", "",
+                                             ""};
+
+static const char login_hint[] = " (log in with -user or `phalanx login`)";
+
 const char *cli_advice_on(const struct cli_advice *advice, enum cli_exit end) {
     switch (end) {
     case CLI_EXIT_UNAVAILABLE: return advice->unavailable;
@@ -47,7 +52,6 @@ const char *cli_advice_on(const struct cli_advice *advice, enum cli_exit end) {
 
 /* Matches the error texts of the libraries and of etcd, which cannot name the CLI's flags. */
 const char *cli_failure_hint(const struct rpc_outcome *outcome) {
-    static const char login_hint[] = " (log in with -user or `phalanx login`)";
     static const struct {
         enum rpc_code code;
         const char *words;
@@ -83,8 +87,11 @@ const char *cli_failure_hint(const struct rpc_outcome *outcome) {
     return "";
 }
 
-static void describe(struct failure *text, const char *address, const struct rpc_outcome *failure) {
+static void describe(struct failure *text, const char *address, const struct rpc_outcome *failure,
+                     bool is_source) {
     const char *hint = cli_failure_hint(failure);
+    if (is_source && hint == login_hint)
+        hint = " (log in to the source with -source-user)";
     failure_print(text, "%s%s%s: %s: %s%s", text->text, *text->text ? "; " : "", address,
                   rpc_code_name(failure->code), failure->detail,
                   strstr(text->text, hint) ? "" : hint);
@@ -92,14 +99,14 @@ static void describe(struct failure *text, const char *address, const struct rpc
 
 struct failure cli_describe_failures(char (*addresses)[ADDRESS_BYTES_MAX],
                                      const struct rpc_outcome *failures, size_t last_asked,
-                                     enum cli_exit end) {
+                                     enum cli_exit end, bool is_source) {
     struct failure text = {0};
     bool is_outage = cli_exit_is_outage(end);
     for (int unreachable = 0; unreachable <= 1; unreachable++)
         for (size_t i = 0; i <= CLI_ADDRESSES_MAX; i++)
             if (failures[i].code != RPC_OK && (is_outage || i == last_asked) &&
                 (strstr(failures[i].detail, "cannot connect") != NULL) == unreachable)
-                describe(&text, addresses[i], &failures[i]);
+                describe(&text, addresses[i], &failures[i], is_source);
     return text;
 }
 

@@ -7,12 +7,13 @@
 #include "phalanx/line/exit.h"
 #include "rpc/client/client.h"
 
-/* Advice for reads, writes, changes of the cluster, and requests about users and roles. */
+/* Advice for reads, writes, changes of the cluster, requests about users and roles, and reads of an import's source. */
 struct cli_advice;
 extern const struct cli_advice cli_read_advice;
 extern const struct cli_advice cli_write_advice;
 extern const struct cli_advice cli_order_advice;
 extern const struct cli_advice cli_users_advice;
+extern const struct cli_advice cli_source_advice;
 
 /* The end of the message for this exit status. It may be empty. */
 const char *cli_advice_on(const struct cli_advice *advice, enum cli_exit end);
@@ -25,7 +26,7 @@ const char *cli_failure_hint(const struct rpc_outcome *outcome);
  * and including CLI_ADDRESS_OF_LEADER. */
 struct failure cli_describe_failures(char (*addresses)[ADDRESS_BYTES_MAX],
                                      const struct rpc_outcome *failures, size_t last_asked,
-                                     enum cli_exit end);
+                                     enum cli_exit end, bool is_source);
 
 /* A key for a message: quoted, escaped, and shortened if it is long. */
 struct failure cli_quote_key(struct bytes key);

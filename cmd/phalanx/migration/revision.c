@@ -6,21 +6,9 @@
 
 #include <inttypes.h>
 
-struct raising {
-    struct revision_floor floor;
-    const char *obstacle; /* the missing prerequisite for raising the revision, or NULL */
-};
-
-static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
-                    struct rpc_outcome *ret_outcome) {
-    struct raising *raising = context;
-    rpc_client_raise_revision(client, &raising->floor, timeout_ms, ret_outcome);
-    if (ret_outcome->code == RPC_UNIMPLEMENTED)
-        raising->obstacle = "a Phalanx cluster";
-    if (ret_outcome->code == RPC_PERMISSION_DENIED)
-        raising->obstacle = "the role root";
-    if (raising->obstacle)
-        ret_outcome->code = RPC_OK;
+static void attempt_raise(void *floor, struct rpc_client *client, uint64_t timeout_ms,
+                          struct rpc_outcome *ret_outcome) {
+    rpc_client_raise_revision(client, floor, timeout_ms, ret_outcome);
 }
 
 /* Under a read rule, a read of one key may report an older revision than the import's last write.
@@ -49,17 +37,25 @@ enum cli_exit cli_copy_check_cluster(struct cli_copy *copy) {
 enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision) {
     struct kv_response response;
     enum cli_exit end = read_header(copy, copy->reader, &response);
-    if (end != CLI_EXIT_OK || response.revision >= source_revision)
+    if (end != CLI_EXIT_OK || response.revision >= source_revision || copy->keeps_revision)
         return end;
     /* A merge keeps the history of the cluster's own keys. */
-    struct raising raising = {.floor = {.revision = source_revision + KV_REVISION_JUMP,
-                                        .compacts = copy->mode != CLI_COPY_MERGE}};
-    end = cli_caller_read(copy->reader, copy->command, true, attempt, &raising);
-    if (raising.obstacle)
-        cli_error("%s: warning: the cluster's revision is below the source's %" PRId64
-                  ", and raising it needs %s: restart the clients that move here",
-                  copy->command, source_revision, raising.obstacle);
-    else if (end == CLI_EXIT_OK)
-        copy->raised_revision = raising.floor.revision;
-    return end;
+    struct revision_floor floor = {.revision = source_revision + KV_REVISION_JUMP,
+                                   .compacts = copy->mode != CLI_COPY_MERGE};
+    cli_caller_expect(copy->reader, RPC_UNIMPLEMENTED);
+    cli_caller_expect(copy->reader, RPC_PERMISSION_DENIED);
+    end = cli_caller_read(copy->reader, copy->command, true, attempt_raise, &floor);
+    if (end == CLI_EXIT_OK)
+        copy->raised_revision = floor.revision;
+    if (cli_caller_code(copy->reader) == RPC_PERMISSION_DENIED)
+        cli_error("%s: the cluster's revision is below the source's %" PRId64
+                  ", so fencing tokens would go back, and raising it needs the role root: import "
+                  "as such a user, or give -no-bump and restart the clients that move here",
+                  copy->command, source_revision);
+    if (cli_caller_code(copy->reader) != RPC_UNIMPLEMENTED)
+        return end;
+    cli_error("%s: warning: the cluster's revision is below the source's %" PRId64
+              ", and etcd cannot raise it: restart the clients that move here",
+              copy->command, source_revision);
+    return CLI_EXIT_OK;
 }
