@@ -177,7 +177,6 @@ if(PHALANX_FUZZ)
       WORKING_DIRECTORY ${CMAKE_BINARY_DIR}/test/fuzz)
     set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT ${timeout})
   endforeach()
-  target_link_options(fuzz_import PRIVATE -Wl,--wrap=cli_batch_add)
   target_link_options(fuzz_gateway PRIVATE
     -Wl,--wrap=rpc_server_connect,--wrap=rpc_server_parsed_items_max,--wrap=rpc_client_of_socket)
 else()

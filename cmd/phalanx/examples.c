@@ -32,7 +32,7 @@ static const struct {
     {"lease show", "694d7aa3b8f1c204"},
     {"compact", "1000"},
     {"defrag", "node-2"},
-    {"export", "-o json > keys.json"},
+    {"export", "config -o json > keys.json"},
     {"import", "keys.json"},
     {"health", "-strict"},
     {"ok-to-stop", "node-2 -wait 5m"},

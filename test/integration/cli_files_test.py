@@ -27,13 +27,12 @@ def imports_text_however_it_was_saved(story):
         path.write_bytes(data)
         expect(sh.ok("import", str(path)) == b"2 keys\n")
         expect(drain(sh) == text.encode(), data[:40])
-    for data, cause in (b"\na,1\n", "no tab"), (b"\na\tC:\\dir\n", "backslash"), (b"\na\0\t\0", "UTF-8"):
+    for data, cause in ((b"\na,1\n", "no tab"), (b"\na\tC:\\dir\n", "backslash"), (b"\na\0\t\0", "UTF-8"),
+                        (b"\n```json\n[]\n", "Markdown"), (b"\n// keys\n[]\n", "comment")):
         sh.fails(ERROR, "import", stdin=data, says=["line 2", cause])
     sh.fails(ERROR, "import", stdin="a\t12".encode("utf-16")[:-1], says=["cannot read"])
     expect(sh.ok("export") == b"")
-    for data, cause in ((b"Key\tValue\n", "header"), (b'"a"\t"1"\n', "quotes"), (b"a\t1\t\n", "columns"),
-                        (b"# a\t1\n", "comment"), (b'{"key":"a",\t"value":"1"}\n', "JSON")):
-        sh.fails(OK, "import", stdin=data, says=["warning: line 1", cause])
+    sh.fails(OK, "import", stdin=b"key\tvalue\n", says=["warning: line 1", "header"])
 
 
 @test
@@ -54,7 +53,6 @@ def json_goes_out_and_in(story):
     sh.ok("import", stdin=b'{"header":{},"kvs":[{"key":"YQ==","value":"MQ=="},{"key":"Yg=="}],"count":2}')
     expect(drain(sh) == b"a\t1\nb\t\n")
     expect(sh.ok("import", stdin=b'{"header":{"revision":1}}') == b"0 keys\n")
-    sh.fails(OK, "import", stdin=b'{"kvs":[{"key":"YQ=="}],"more":true,"count":2}', says=["more keys"])
     sh.fails(ERROR, "import", stdin=exported[:-3], says=["truncated"])
     for data in b'{"a": "1"}', b'[{"key": "a"}]', b'[{"key": "a", "value": null}]', b"[null]":
         sh.fails(ERROR, "import", stdin=data, says=["line 1"])
@@ -66,12 +64,10 @@ def tells_other_exports_by_their_shape(story):
     etcd = {"key": "YQ==", "create_revision": 2, "mod_revision": 2, "version": 1, "value": "MQ=="}
     own = {"key": "YQ==", "value": "MQ==", "mod_revision": 2, "create_revision": 2, "version": 1}
     consul = [{"key": "a", "flags": 0, "value": "MQ=="}, {"key": "b/", "flags": 0, "value": None}]
-    for data, keys in (([etcd], b"a\t1\n"), (etcd, b"a\t1\n"), (consul, b"a\t1\nb/\t\n"), ([own], b"YQ==\tMQ==\n"),
-                       ([{"key": "user", "value": "YW5u"}], b"user\tYW5u\n")):
+    for data, keys in (([etcd], b"a\t1\n"), (etcd, b"a\t1\n"), (consul, b"a\t1\nb/\t\n"), ([own], b"YQ==\tMQ==\n")):
         expect(sh("import", stdin=json.dumps(data).encode())[2] == b"" and drain(sh) == keys, data)
     for order in sorted, reversed:
-        sh.fails(OK, "import", stdin=json.dumps(dict(order(etcd.items()))).encode(), says=["-base64"])
-    sh.fails(OK, "import", stdin=b'[{"key": "a", "flags": 7, "value": ""}]', says=["flags"])
+        sh.fails(ERROR, "import", stdin=json.dumps(dict(order(etcd.items()))).encode(), says=["-base64"])
 
 
 @test

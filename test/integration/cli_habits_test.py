@@ -61,7 +61,7 @@ def the_advice_for_a_listing_lists_only_that_folder(story):
 @test
 def a_refused_export_fails_the_import_behind_it(story):
     sh = Shell(story.server().start().address)
-    for words in (("backup", "export", "file:///none", "-time", "soon"), ("export", "extra")):
+    for words in (("backup", "export", "file:///none", "-time", "soon"), ("export", "a", "extra")):
         status, out, _ = sh(*words, "-o", "json")
         expect(status == USAGE and sh("import", stdin=out)[0] != OK, words, out)
 

@@ -76,8 +76,8 @@ def any_bytes_go_out_and_in(story):
     expect(other.ok("import", stdin=b"k\t1\nk\t2\n") == b"2 keys\n")
     expect(other.ok("get", "k") == b"2", "the last one counts")
     other.fails(ERROR, "import", stdin=b"l\t1\nno tab\n", says=("line 2",))
-    expect(other.ok("get", "l") == b"1")
-    expect(other.ok("delete", "-prefix", "", "-all").endswith(b" 1003 keys\n"))
+    other.fails(NOT_FOUND, "get", "l")
+    expect(other.ok("delete", "-prefix", "", "-all").endswith(b" 1002 keys\n"))
     expect(other.ok("export") == b"")
 
 

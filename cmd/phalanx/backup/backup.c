@@ -250,6 +250,14 @@ static enum cli_exit restore(struct job *job) {
     return CLI_EXIT_OK;
 }
 
+/* A backup lacks the renewals, so this is the whole TTL. */
+static int64_t ttl_of(struct kv_machine *machine, int64_t lease) {
+    struct kv_response response = {0};
+    if (lease != 0)
+        kv_machine_read(machine, &(struct kv_request){KV_LEASE_READ, .lease = lease}, &response);
+    return response.granted_ttl_s;
+}
+
 static enum cli_exit print_items(const struct job *job, struct bytes prefix) {
     struct kv_machine *machine = store_restore_machine(job->restore);
     struct kv_item item = {0};
@@ -262,7 +270,7 @@ static enum cli_exit print_items(const struct job *job, struct bytes prefix) {
         if (cli_export_omits(job->flags, &item))
             omitted_count++;
         else
-            cli_export_item(job->flags, &item, count++ == 0);
+            cli_export_item(job->flags, &item, ttl_of(machine, item.lease), count++ == 0);
     }
     if (status != STATUS_NOT_FOUND)
         return fail(job, "cannot read the temporary copy", status_text(status));

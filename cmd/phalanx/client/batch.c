@@ -23,14 +23,6 @@ _Static_assert(CLI_BATCH_GUARDED_MAX + CLI_BATCH_LIST_OPS <= CLI_BATCH_OPS_MAX,
 /* What a request needs for an operation besides its strings, at most. */
 #define OP_BYTES ((size_t)64)
 
-static enum cli_exit send_unconditionally(void *context, const char *command,
-                                          const struct kv_txn *txn) {
-    struct cli_batch *batch = context;
-    struct kv_response response;
-    enum cli_exit end = cli_batch_commit(batch->caller, command, txn, &response);
-    return end == CLI_EXIT_OK ? cli_batch_check_cluster(batch, &response) : end;
-}
-
 struct cli_batch *cli_batch_new(struct cli_caller *caller, const char *command,
                                 struct cli_progress *progress) {
     struct cli_batch *batch = calloc(1, sizeof *batch);
@@ -38,8 +30,6 @@ struct cli_batch *cli_batch_new(struct cli_caller *caller, const char *command,
     batch->caller = caller;
     batch->command = command;
     batch->progress = progress;
-    batch->sender = send_unconditionally;
-    batch->sender_context = batch;
     batch->bytes_max = BYTES_MIN;
     return batch;
 }

@@ -29,7 +29,7 @@ struct cli_batch {
     struct cli_caller *caller;
     const char *command;
     struct cli_progress *progress;
-    cli_batch_sender *sender; /* at first, one that adds no condition */
+    cli_batch_sender *sender; /* the owner sets it */
     void *sender_context;
     uint64_t sent;            /* changes that were carried out */
     uint64_t cluster_id;      /* of the target; 0: not known yet */

@@ -188,6 +188,16 @@ static const char *set_base64(struct cli_flags *flags, const char *text) {
     return set_encoding(flags, text, CLI_BASE64);
 }
 
+static const char *set_leased_keys(struct cli_flags *flags, const char *text) {
+    if (strcmp(text, "skip") == 0)
+        flags->leased_keys = CLI_LEASED_KEYS_SKIP;
+    else if (strcmp(text, "permanent") == 0)
+        flags->leased_keys = CLI_LEASED_KEYS_PERMANENT;
+    else
+        return "skip or permanent";
+    return NULL;
+}
+
 static const char *set_source_user(struct cli_flags *flags, const char *text) {
     return set_name(&flags->source_user, text);
 }
@@ -369,6 +379,14 @@ static const struct {
     [CLI_FLAG_MERGE] = {{"merge", NULL, NULL, "keep the cluster's other keys"}, SWITCH(merges)},
     [CLI_FLAG_REPLACE] = {{"replace", NULL, NULL, "delete the cluster's other keys"},
                           SWITCH(replaces)},
+    [CLI_FLAG_AS_IS] = {{"as-is", NULL, NULL, "also store what looks like a mistake, as it is"},
+                        SWITCH(is_as_is)},
+    [CLI_FLAG_BASE64_VALUES] = {{"base64-values", NULL, NULL,
+                                 "decode the values from base64, but not the keys"},
+                                SWITCH(has_base64_values)},
+    [CLI_FLAG_LEASED_KEYS] = {{"leased-keys", "HOW", "skip permanent",
+                               "skip the keys that have a lease, or make them permanent"},
+                              .set = set_leased_keys},
     [CLI_FLAG_NO_PASSWORD] = {{"no-password", NULL, NULL,
                                "the user authenticates with a certificate only"},
                               SWITCH(has_no_password)},

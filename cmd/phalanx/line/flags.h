@@ -46,6 +46,9 @@ enum cli_flag {
     CLI_FLAG_FOLLOW,
     CLI_FLAG_MERGE,
     CLI_FLAG_REPLACE,
+    CLI_FLAG_AS_IS,
+    CLI_FLAG_BASE64_VALUES,
+    CLI_FLAG_LEASED_KEYS,
     CLI_FLAG_NO_PASSWORD,
     CLI_FLAG_DATA_DIR,
     CLI_FLAG_NODE_ID,
@@ -114,6 +117,9 @@ struct cli_path_grant {
 };
 #define CLI_PATH_GRANTS_MAX ((size_t)32)
 
+/* What the import of a file does with a key that has a lease. */
+enum cli_leased_keys { CLI_LEASED_KEYS_EXPIRE, CLI_LEASED_KEYS_SKIP, CLI_LEASED_KEYS_PERMANENT };
+
 struct cli_flags {
     cli_flag_set given; /* set of those on the command line; the others have their defaults */
     size_t dashes_at;   /* the number of arguments before --, with the command; 0: there is no -- */
@@ -153,6 +159,9 @@ struct cli_flags {
     const char *source;         /* addresses; NULL: none */
     const char *source_user;    /* as `user` */
     bool follows;
+    bool is_as_is; /* import: also what looks like a mistake */
+    bool has_base64_values;
+    enum cli_leased_keys leased_keys;
     bool merges;          /* import: other keys of the cluster stay */
     bool replaces;        /* import: they are deleted */
     bool has_no_password; /* user add */

@@ -2,14 +2,17 @@
 #include "base/container.h"
 #include "kv/inspect.h"
 #include "phalanx/client/caller.h"
+#include "phalanx/client/messages.h"
 #include "phalanx/client/pager.h"
 #include "phalanx/commands.h"
 #include "phalanx/line/argument.h"
 #include "phalanx/migration/from_etcd.h"
+#include "phalanx/migration/from_text.h"
 #include "phalanx/migration/import.h"
-#include "phalanx/migration/items.h"
+#include "phalanx/migration/ttls.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/export_format.h"
+#include "phalanx/shared/folder/folder.h"
 #include "phalanx/shared/past/origin.h"
 #include "phalanx/shared/past/past.h"
 
@@ -21,7 +24,11 @@
 
 struct export {
     const struct cli_invocation *invocation;
+    struct bytes name;       /* the argument; empty: there is none */
+    struct cli_folder named; /* what it stands for */
+    uint8_t span_end[KEY_BYTES_MAX];
     struct kv_span span;
+    struct cli_ttls ttls; /* of the current page */
     struct cli_progress progress;
     uint64_t count;
     uint64_t omitted_count;
@@ -33,6 +40,7 @@ struct export {
     struct cli_pager changes;    /* keys written after the exported revision */
     const struct kv_item *newer; /* the next key from `changes` */
     uint64_t newer_count;
+    uint64_t new_lease_count; /* exported keys that have got a lease since */
 };
 
 static bool note_delete(struct cli_past *past, const struct cli_change *change) {
@@ -65,7 +73,7 @@ static enum cli_exit find_changes(struct export *export, struct cli_caller *call
 
 static enum cli_exit print_page(struct export *export, const struct kv_result *page) {
     const struct cli_flags *flags = export->invocation->flags;
-    enum cli_exit end = CLI_EXIT_OK;
+    enum cli_exit end = cli_ttls_read(&export->ttls, page);
     size_t bytes = 0;
     for (const struct kv_item *item = page->items; item < page->items + page->item_count; item++) {
         while (end == CLI_EXIT_OK && export->newer &&
@@ -81,9 +89,9 @@ static enum cli_exit print_page(struct export *export, const struct kv_result *p
                    (now->lease != 0 || !bytes_equal(now->value, item->value))) {
             export->newer_count++;
         } else {
-            if (item->lease == 0 && now->lease != 0)
-                cli_export_count_new_lease();
-            cli_export_item(flags, item, export->count++ == 0);
+            export->new_lease_count += item->lease == 0 && now->lease != 0;
+            cli_export_item(flags, item, cli_ttls_find(&export->ttls, item->lease),
+                            export->count++ == 0);
         }
         bytes += item->key.len + item->value.len;
     }
@@ -104,15 +112,33 @@ static enum cli_exit check_space(const struct export *export, struct cli_caller 
     return CLI_EXIT_ERROR;
 }
 
+static enum cli_exit find_named(struct export *export, struct cli_caller *caller,
+                                int64_t revision) {
+    struct cli_folder *named = &export->named;
+    *named = (struct cli_folder){.command = "export", .is_probe = true};
+    enum cli_exit end = cli_folder_find(named, caller, export->name, revision);
+    arena_close(&named->arena);
+    if (end == CLI_EXIT_OK && named->count == 0) {
+        cli_error("export: no such key or folder: %s", cli_quote_key(export->name).text);
+        return CLI_EXIT_NOT_FOUND;
+    }
+    export->span = cli_place_span(&named->place, export->span_end);
+    export->past.prefix = cli_place_path(&named->place);
+    return end;
+}
+
 static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     struct export *export = context;
     const struct cli_flags *flags = export->invocation->flags;
     struct cli_pager pager;
     int64_t revision = 0;
     enum cli_exit end = cli_revision_find(caller, "export", flags, &revision);
+    if (end == CLI_EXIT_OK && export->name.len > 0)
+        end = find_named(export, caller, revision);
     if (end == CLI_EXIT_OK && cli_reads_past(flags))
         end = find_changes(export, caller, revision);
     cli_progress_init(&export->progress, "export", "keys", true);
+    export->ttls = (struct cli_ttls){.reader = caller, .flags = flags};
     cli_pager_init(&pager, caller, "export", &export->span, revision);
     while (end == CLI_EXIT_OK && !pager.is_at_end &&
            (end = cli_pager_read(&pager)) == CLI_EXIT_OK) {
@@ -123,6 +149,7 @@ static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     }
     cli_past_close(&export->past);
     cli_pager_close(&pager);
+    cli_ttls_close(&export->ttls);
     cli_pager_close(&export->changes);
     cli_caller_free(export->changes.caller);
     cli_progress_close(&export->progress);
@@ -132,6 +159,10 @@ static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     if (end != CLI_EXIT_OK)
         return end;
     cli_export_end(flags, export->omitted_count);
+    if (export->new_lease_count > 0)
+        cli_error("export: warning: an import drops the lease of %" PRIu64 " keys, which had none "
+                  "then; `phalanx undo -all-changes` keeps leases and later writes",
+                  export->new_lease_count);
     if (export->newer_count > 0)
         cli_error("export: warning: %" PRIu64
                   " keys were written after the delete, and are left out; -rev %" PRId64
@@ -143,18 +174,32 @@ static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     return CLI_EXIT_OK;
 }
 
+/* Reads the argument, or else -prefix. */
+static bool read_selection(const struct cli_invocation *invocation,
+                           struct cli_argument *ret_selection) {
+    const char *prefix = invocation->flags->prefix;
+    if (invocation->argument_count == 0)
+        return prefix == NULL || cli_argument_read(invocation, "-prefix", prefix, ret_selection);
+    if (prefix == NULL && invocation->arguments[0][0] != '\0')
+        return cli_argument_read(invocation, "X", invocation->arguments[0], ret_selection);
+    cli_error(prefix != NULL ? "export: give either X or -prefix, not both"
+                             : "export: X is empty; leave it out to export all keys");
+    return false;
+}
+
 enum cli_exit cli_run_export(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     struct cli_argument prefix = {0};
-    if (flags->prefix != NULL && !cli_argument_read(invocation, "-prefix", flags->prefix, &prefix))
-        return CLI_EXIT_USAGE;
+    bool is_valid = read_selection(invocation, &prefix);
     uint8_t *memory = malloc(prefix.bytes.len + 1);
     CHECK(memory != NULL);
     struct export export = {.invocation = invocation,
+                            .name =
+                                invocation->argument_count > 0 ? prefix.bytes : (struct bytes){0},
                             .span = kv_prefix_span(prefix.bytes, memory),
                             .past = {"export", flags, .prefix = prefix.bytes,
                                      .visit = note_delete}};
-    enum cli_exit end = cli_caller_run(flags, export_pages, &export);
+    enum cli_exit end = is_valid ? cli_caller_run(flags, export_pages, &export) : CLI_EXIT_USAGE;
     if (end != CLI_EXIT_OK && !isatty(STDOUT_FILENO)) /* tell a downstream import */
         printf("%s" CLI_EXPORT_FAILURE_LINE, flags->is_json && export.has_begun ? "\n" : "");
     free(memory);
@@ -180,6 +225,11 @@ static bool flags_fit(const struct cli_invocation *invocation, bool is_text) {
         return refuse("-merge cannot be combined with -replace or -follow");
     if ((flags->merges || flags->replaces) && is_text)
         return refuse("-merge and -replace require etcd data: FILE or -source");
+    if (flags->has_no_bump && is_text)
+        return refuse("-no-bump requires etcd data: FILE or -source");
+    if (!is_text && (flags->is_as_is || flags->has_base64_values ||
+                     flags->leased_keys != CLI_LEASED_KEYS_EXPIRE))
+        return refuse("-as-is, -base64-values and -leased-keys apply only to text and JSON");
     return true;
 }
 

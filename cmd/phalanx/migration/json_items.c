@@ -1,18 +1,26 @@
 /* Reads items from JSON: the output of `export`, `scan`, `etcdctl get`, grpcurl and `consul kv
  * export`, an array of items, or one item after another. This file walks the outer brackets, so
  * that an export need not fit in memory; json-c parses all that is inside. */
+#include "base/text.h"
 #include "phalanx/migration/items.h"
 #include "phalanx/shared/export_format.h"
 
+#include <ctype.h>
+#include <errno.h>
 #include <json-c/json.h>
 #include <stdlib.h>
 
 struct reader {
     struct cli_items *items;
-    size_t at; /* offset in the current line */
+    size_t at; /* offset in the current piece */
     struct json_tokener *tokener;
-    enum cli_exit end; /* exit status of the first failure */
-    bool has_warned;
+    /* Of the items whose fields do not tell their dialect: */
+    bool has_base64_value; /* one that is hardly anything else */
+    bool has_plain_value;  /* one that cannot be base64 */
+    bool has_plain_key;
+    /* Of etcd's items: */
+    uint64_t valueless_count;
+    bool has_value;
 };
 
 /* The format of an item, which depends on the tool that wrote it. */
@@ -24,26 +32,28 @@ enum dialect {
 };
 
 static bool fail(struct reader *r, const char *problem) {
-    if (r->end == CLI_EXIT_OK)
-        r->end = cli_items_refuse(r->items, problem);
-    return false;
+    return cli_items_refuse(r->items, problem);
+}
+
+static bool is_ok(const struct reader *r) {
+    return r->items->end == CLI_EXIT_OK;
 }
 
 /* ---- Tokens -------------------------------------------------------------------------------- */
 
 static bool has_input(struct reader *r) {
-    if (r->at < r->items->len)
+    if (r->at < r->items->piece.len)
         return true;
     r->at = 0;
-    return cli_items_next_line(r->items);
+    return cli_items_next_piece(r->items);
 }
 
 /* The next character that is no white space, or EOF. */
 static int peek(struct reader *r) {
-    while (has_input(r)) {
-        r->at += strspn(r->items->line + r->at, " \t\n");
-        if (r->at < r->items->len)
-            return (uint8_t)r->items->line[r->at];
+    for (; has_input(r); r->at++) {
+        uint8_t c = r->items->piece.data[r->at];
+        if (c != ' ' && c != '\t' && c != '\n')
+            return c;
     }
     return EOF;
 }
@@ -64,9 +74,13 @@ static bool expect(struct reader *r, char wanted) {
 static bool take_value(struct reader *r, struct json_object **ret_value) {
     json_tokener_reset(r->tokener);
     while (has_input(r)) {
-        int len = (int)least(r->items->len - r->at, MIB);
-        *ret_value = json_tokener_parse_ex(r->tokener, r->items->line + r->at, len);
-        r->at += json_tokener_get_parse_end(r->tokener);
+        const uint8_t *text = r->items->piece.data + r->at;
+        *ret_value = json_tokener_parse_ex(r->tokener, (const char *)text,
+                                           (int)(r->items->piece.len - r->at));
+        size_t len = json_tokener_get_parse_end(r->tokener);
+        r->at += len;
+        if (!cli_items_count_text(r->items, bytes_of(text, len)))
+            return false;
         enum json_tokener_error error = json_tokener_get_error(r->tokener);
         if (error != json_tokener_continue)
             return error == json_tokener_success || fail(r, json_tokener_error_desc(error));
@@ -98,16 +112,12 @@ static bool take_field(struct reader *r, struct json_object *item, const char *n
         memcpy(data, text, len);
         bool is_decoded = encoding == CLI_RAW || cli_decode(encoding, text, data, &len);
         *bytes = bytes_of(data, len);
+        if (encoding == CLI_RAW && !text_is_utf8(*bytes))
+            return cli_items_doubt(r->items, "the text is not UTF-8. Save the file as UTF-8");
         if (!is_decoded)
             return fail(r, encoding == CLI_HEX ? "not valid hexadecimal" : "not valid base64");
     }
     return true;
-}
-
-static void warn_once(struct reader *r, const char *doubt) {
-    if (!r->has_warned)
-        cli_items_warn(r->items, doubt);
-    r->has_warned = true;
 }
 
 /* Returns the 1-based position of the field in `item`, or 0 if the field is absent. */
@@ -122,33 +132,87 @@ static size_t position_of(struct json_object *item, const char *wanted) {
     return 0;
 }
 
+enum look { LOOKS_PLAIN, LOOKS_LIKE_EITHER, LOOKS_LIKE_BASE64 };
+
+/* Short words and numbers, such as true and 8080, are valid base64 too. But they have no padding,
+ * and decode to no text. */
+static enum look look_of(struct json_object *field) {
+    if (!json_object_is_type(field, json_type_string))
+        return LOOKS_PLAIN;
+    const char *text = json_object_get_string(field);
+    size_t len = strlen(text), decoded_len = 0;
+    uint8_t *decoded = malloc(len + 1);
+    CHECK(decoded != NULL);
+    bool is_valid = len % 4 == 0 && cli_decode(CLI_BASE64, text, decoded, &decoded_len);
+    bool is_text = is_valid && len > 0 && text_is_utf8(bytes_of(decoded, decoded_len));
+    free(decoded);
+    if (!is_valid)
+        return LOOKS_PLAIN;
+    bool has_upper = false, has_lower = false;
+    for (const char *c = text; *c != '\0'; c++) {
+        has_upper |= isupper((uint8_t)*c) != 0;
+        has_lower |= islower((uint8_t)*c) != 0;
+    }
+    bool is_long_mix = len >= 16 && has_upper && has_lower;
+    return is_text || is_long_mix || strchr(text, '=') ? LOOKS_LIKE_BASE64 : LOOKS_LIKE_EITHER;
+}
+
+static void note_looks(struct reader *r, struct json_object *item) {
+    struct json_object *value = json_object_object_get(item, "value");
+    if (r->has_plain_value || value == NULL || r->items->load != NULL)
+        return;
+    enum look look = look_of(value);
+    r->has_base64_value |= look == LOOKS_LIKE_BASE64;
+    r->has_plain_value |= look == LOOKS_PLAIN;
+    r->has_plain_key |= look_of(json_object_object_get(item, "key")) == LOOKS_PLAIN;
+}
+
 /* Detects the dialect by the item's fields, because any word can look like base64. `export` has the
  * same fields as etcd, but in another order. */
 static enum dialect find_dialect(struct reader *r, struct json_object *item) {
     struct json_object *flags = json_object_object_get(item, "flags");
     if (!json_object_is_type(item, json_type_object))
         return DIALECT_PLAIN;
-    if (json_object_is_type(flags, json_type_int) || json_object_is_type(flags, json_type_double)) {
-        if (json_object_get_uint64(flags) != 0)
-            warn_once(r, "has Consul's flags, which are not imported");
+    if (flags != NULL && json_object_get_uint64(flags) != 0)
+        cli_items_doubt(r->items,
+                        "the item has Consul's flags, which would be lost. Set them to 0");
+    if (json_object_is_type(flags, json_type_int) || json_object_is_type(flags, json_type_double))
         return DIALECT_CONSUL;
-    }
     size_t key = position_of(item, "key");
     size_t value = position_of(item, "value");
     size_t created = position_of(item, "create_revision");
     size_t modified = position_of(item, "mod_revision");
-    if (position_of(item, "flags") > 0)
-        warn_once(r, "has flags that are no number, unlike Consul's, so its value is not decoded");
-    if (key == 0 || created == 0 || modified == 0 ||
-        (key == 1 && value < modified && modified < created))
+    if (key == 0) /* only Phalanx has key_hex and key_base64 */
         return DIALECT_PLAIN;
-    if ((key < created && created < modified && (value == 0 || value > modified)) ||
-        position_of(item, "lease") > 0)
-        return DIALECT_ETCD;
-    if (r->items->encoding == CLI_RAW)
-        warn_once(r, "may come from etcdctl, but its fields were reordered. It is imported as it "
-                     "is; if it is in base64, use -base64");
+    if (created > 0 && modified > 0) {
+        if (key == 1 && value < modified && modified < created)
+            return DIALECT_PLAIN;
+        if ((key < created && created < modified && (value == 0 || value > modified)) ||
+            json_object_is_type(json_object_object_get(item, "lease"), json_type_int))
+            return DIALECT_ETCD;
+    }
+    if (r->items->flags->has_base64_values)
+        return DIALECT_CONSUL;
+    note_looks(r, item);
     return DIALECT_PLAIN;
+}
+
+/* Phalanx writes a lease in hexadecimal, and etcd as a number. */
+static void take_lease(struct json_object *object, struct cli_item *item) {
+    struct json_object *lease = json_object_object_get(object, "lease");
+    struct json_object *ttl = json_object_object_get(object, "ttl");
+    const char *text = lease != NULL ? json_object_get_string(lease) : "";
+    item->ttl_s = json_object_get_int64(ttl);
+    item->has_lease = text[strspn(text, "0")] != '\0' || item->ttl_s > 0;
+    if (json_object_is_type(lease, json_type_int)) {
+        item->lease = json_object_get_int64(lease);
+    } else {
+        char *end = NULL;
+        errno = 0;
+        uint64_t id = strtoull(text, &end, 16);
+        item->lease = *end == '\0' && errno == 0 ? (int64_t)id : 0;
+    }
+    item->has_ttl = item->lease != 0 && json_object_is_type(ttl, json_type_int);
 }
 
 /* Protobuf's JSON, which grpcurl prints, has names in camel case or 64-bit numbers as strings. */
@@ -164,24 +228,25 @@ static bool put_item(struct reader *r, struct json_object *item, enum dialect di
         dialect = find_dialect(r, item);
     enum cli_encoding of_key = dialect == DIALECT_ETCD     ? CLI_BASE64
                                : dialect == DIALECT_CONSUL ? CLI_RAW
-                                                           : r->items->encoding;
+                                                           : r->items->flags->encoding;
     enum cli_encoding of_value = dialect == DIALECT_PLAIN ? of_key : CLI_BASE64;
-    struct bytes key = {0};
-    struct bytes value = {0};
-    if (take_field(r, item, "key", of_key, false, &key) &&
-        take_field(r, item, "value", of_value, dialect == DIALECT_CONSUL, &value)) {
-        const struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = key, .value = value}};
-        if (key.len > 0 && (value.data || dialect != DIALECT_PLAIN))
-            r->end = cli_batch_add(r->items->batch, &op, 1);
+    struct cli_item taken = {0};
+    take_lease(item, &taken);
+    if (take_field(r, item, "key", of_key, false, &taken.key) &&
+        take_field(r, item, "value", of_value, dialect == DIALECT_CONSUL, &taken.value)) {
+        r->valueless_count += dialect == DIALECT_ETCD && !taken.value.data && !taken.has_lease;
+        r->has_value |= taken.value.data != NULL;
+        if (taken.key.len > 0 && (taken.value.data || dialect != DIALECT_PLAIN))
+            cli_items_put(r->items, &taken);
         else if (json_object_object_get(item, CLI_EXPORT_FAILURE))
-            fail(r, "the export has failed, so there is nothing to import");
+            fail(r, "the export has failed");
         else
             fail(r, "an item must have a \"key\" and a \"value\", as `phalanx export -o json` "
                     "writes them");
     }
-    free((void *)key.data);
-    free((void *)value.data);
-    return r->end == CLI_EXIT_OK;
+    free((void *)taken.key.data);
+    free((void *)taken.value.data);
+    return is_ok(r);
 }
 
 /* Imports an array of items. The opening bracket is already consumed. */
@@ -210,10 +275,11 @@ static bool read_member(struct reader *r, struct json_object *object, bool *has_
         if ((is_etcd || strcmp(text, "items") == 0) && takes(r, '['))
             *has_list = read_array(r, is_etcd ? DIALECT_ETCD : DIALECT_PLAIN);
         else if (take_value(r, &value))
-            CHECK(json_object_object_add(object, text, value) == 0);
+            CHECK(json_object_object_add(object, text, json_object_get(value)) == 0);
     }
     json_object_put(name);
-    return r->end == CLI_EXIT_OK;
+    json_object_put(value);
+    return is_ok(r);
 }
 
 /* etcd and grpcurl leave out the list when no key matches. */
@@ -230,22 +296,37 @@ static void read_object(struct reader *r) {
     CHECK(object != NULL);
     while (peek(r) != '}' && read_member(r, object, &has_list) && takes(r, ','))
         continue;
-    if (r->end == CLI_EXIT_OK && expect(r, '}') && !has_list && !is_empty_response(object))
+    if (is_ok(r) && expect(r, '}') && !has_list && !is_empty_response(object))
         put_item(r, object, DIALECT_UNKNOWN);
     if (json_object_get_boolean(json_object_object_get(object, "more")))
-        cli_items_warn(r->items, "ends a response that a limit cut off; the source has more keys");
+        cli_items_doubt(r->items, "a limit or a failure has cut off this response, and the source "
+                                  "has more keys. Read them all");
     json_object_put(object);
 }
 
-enum cli_exit cli_items_read_json(struct cli_items *items) {
+/* These doubts depend on all items. */
+static void check_file(struct reader *r) {
+    const struct cli_flags *flags = r->items->flags;
+    if (r->valueless_count > 1 && !r->has_value)
+        cli_items_doubt(r->items, "no key has a value, as with --keys-only. Read the values too");
+    if (!r->has_base64_value || r->has_plain_value || flags->encoding != CLI_RAW)
+        return;
+    cli_items_doubt(r->items,
+                    r->has_plain_key
+                        ? "all values look like base64. Give -base64-values to decode them"
+                        : "all keys and values look like base64. Give -base64 to decode both, "
+                          "-base64-values to decode the values");
+}
+
+void cli_items_read_json(struct cli_items *items) {
     struct reader r = {.items = items, .tokener = json_tokener_new()};
     CHECK(r.tokener != NULL);
-    while (r.end == CLI_EXIT_OK && peek(&r) != EOF) {
+    while (is_ok(&r) && peek(&r) != EOF) {
         if (takes(&r, '['))
             read_array(&r, DIALECT_UNKNOWN);
         else if (expect(&r, '{'))
             read_object(&r);
     }
+    check_file(&r);
     json_tokener_free(r.tokener);
-    return r.end;
 }

@@ -43,15 +43,22 @@ void cli_json_bytes(struct json *json, const char *name, struct bytes bytes,
     text_put(json->w, "\"");
 }
 
-void cli_json_item(struct json *json, const struct kv_item *item, enum cli_encoding encoding,
-                   bool has_value) {
-    json_open(json, NULL, '{');
+void cli_json_item_fields(struct json *json, const struct kv_item *item, enum cli_encoding encoding,
+                          bool has_value) {
     cli_json_bytes(json, "key", item->key, encoding);
     if (has_value)
         cli_json_bytes(json, "value", item->value, encoding);
     json_i64(json, "mod_revision", item->mod_revision);
     json_i64(json, "create_revision", item->create_revision);
     json_i64(json, "version", item->version);
+    if (item->lease != 0)
+        json_hex(json, "lease", (uint64_t)item->lease);
+}
+
+void cli_json_item(struct json *json, const struct kv_item *item, enum cli_encoding encoding,
+                   bool has_value) {
+    json_open(json, NULL, '{');
+    cli_json_item_fields(json, item, encoding, has_value);
     json_close(json, '}');
 }
 

@@ -26,7 +26,9 @@ void cli_json_end(struct json *json);
 void cli_json_bytes(struct json *json, const char *name, struct bytes bytes,
                     enum cli_encoding encoding);
 
-/* A key, its value and its revisions, as an element. */
+/* A key, its value, its revisions and its lease: in an open object, or as an element. */
+void cli_json_item_fields(struct json *json, const struct kv_item *item, enum cli_encoding encoding,
+                          bool has_value);
 void cli_json_item(struct json *json, const struct kv_item *item, enum cli_encoding encoding,
                    bool has_value);
 
