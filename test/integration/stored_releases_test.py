@@ -42,8 +42,8 @@ def archive_of(story, folder):
     return Archive(story, BACKUP_URL=(folder / "archive").as_uri(), BACKUP_KEY=KEY)
 
 
-def restore(server, *sources):
-    return offline.json("snapshot", "restore", *map(str, sources), "-data-dir", str(server.data_dir))
+def restore(server, *arguments):
+    return offline.json("snapshot", "restore", *map(str, arguments), "-data-dir", str(server.data_dir))
 
 
 @test
@@ -71,7 +71,7 @@ def killed_directories_open(story):
 def snapshots_restore(story):
     for folder in each_release(story):
         server = story.server()
-        restore(server, folder / "snapshot")
+        restore(server, folder / "snapshot", "-no-bump")
         expect_views(server.start(), folder / "views.json")
         server.kill()
 
@@ -149,7 +149,7 @@ def a_directory_with_the_markers_of_2_4_is_neither_converted_nor_forced_again(st
 @test
 def a_snapshot_that_the_cli_of_1_0_saved_from_a_later_server_keeps_its_history(story):
     folder, server = releases.unpack(story, "2.10.0"), story.server()
-    restore(server, folder / "wrapped")
+    restore(server, folder / "wrapped", "-no-bump")
     expect_views(server.start(), folder / "wrapped.json")
 
 
