@@ -9,7 +9,7 @@ import time
 from support import expect, main, test
 from support.backup import Archive, wait_until_stored
 from support.client import insist
-from support.shell import OK
+from support.shell import OK, PRECONDITION
 from support.story import CLI, wait_until
 from support.threads import Threads
 from support.undo import Operator, words_of
@@ -118,7 +118,7 @@ class Rounds:
             self.sh("compact", str(insist(self.server.client().status).revision))
         if undo.returncode != OK:  # the saved values are enough, unless it was killed after its last write
             status, _, err = self.sh(*words, *(("-backup", "none") if list(self.sh.saved.iterdir()) else ()))
-            expect(status == OK, err)
+            expect(status in (OK, PRECONDITION), err)  # with nothing left to restore, the model decides
 
     def run(self, number, delete, accident):
         chance, prefix = self.story.random, f"round-{number}/"

@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """`phalanx undo`, and the older way to undo a delete: `export -before | import`."""
 import json
+import shlex
 
 from support import expect, main, test
 from support.backup import KEY, Archive, now, take_base, wait_until_stored
-from support.shell import ERROR, NOT_FOUND, OK, USAGE
+from support.metered_link import MeteredLink
+from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE
 from support.story import wait_until
 from support.undo import Operator, words_of
 
@@ -48,10 +50,11 @@ def lists_asks_and_skips_what_must_not_return(story):
 
     expect(sh(*words_of(bulk), stdin=b"y\n")[0] == OK)
     expect(sh.keys() == {"app/a": "1", "app/newer": "new", "app/service": "10.0.0.1", "apple": "other"})
-    expect({item["key"]: item["reason"] for item in sh.undo(bulk)["skipped"]} == {
+    again = sh.fails(PRECONDITION, *words_of(bulk), "-yes", "-o", "json", says=["nothing was restored"])
+    expect({item["key"]: item["reason"] for item in json.loads(again)["skipped"]} == {
         "app/a": "present", "app/newer": "present", "app/service": "present", "app/twice": "deleted_again",
         "app/ended": "lease_ended", f"app/lock/{int(lease, 16):x}": "lock"})
-    expect(sh.undo(sh.deletes("/locks/")[0])["lock"] == 1)
+    expect(b"looks like a lock" in sh.fails(PRECONDITION, *words_of(sh.deletes("/locks/")[0])))
     sh.ok("lease", "revoke", lease)
     expect("app/service" not in sh.keys())
     expect(list(sh.saved.iterdir()) == [])
@@ -92,6 +95,57 @@ def all_changes_reverts_only_keys_that_are_unchanged_since(story):
     sh.ok(*words, "-yes")
     expect(sh.keys() == good | {"app/colleague": "later", "app/service": "good", f"app/lock/{int(lease, 16):x}": ""})
     expect({"key": "app/service"} in sh.json("lease", "show", lease)["keys"] and not list(sh.saved.iterdir()))
+
+
+@test
+def the_listed_commands_work_from_the_top_and_a_later_one_names_its_range(story):
+    sh = Operator(story, story.server().start())
+    for value in "good", "bad", "worse":
+        sh.ok("put", "app/k", value)
+    newest, older, _ = sh.deletes("app/", "-all-changes")
+    for listed, value in (newest, "bad"), (older, "good"):
+        expect(sh.undo(listed)["restored"] == 1 and sh.keys() == {"app/k": value})
+    sh.fails(PRECONDITION, *words_of(older), "-yes", says=["nothing was restored: every key was skipped"])
+
+    for value in "third", "fourth":
+        sh.ok("put", "app/k", value)
+    status, _, err = sh(*words_of(sh.deletes("app/", "-all-changes")[1]), "-yes")
+    expect(status == PRECONDITION and sh.keys() == {"app/k": "fourth"} and not list(sh.saved.iterdir()), status, err)
+    sh.ok(*shlex.split(err.decode().split("too: phalanx ")[1]), "-yes")
+    expect(sh.keys() == {"app/k": "good"})
+
+
+@test
+def a_listing_names_the_keys_and_only_diff_shows_values(story):
+    sh = Operator(story, story.server().start())
+    sh.fill({f"app/{number}": "secret" for number in range(7)})
+    sh.ok("put", "app/0", "wrong")
+    sh.ok("put", "app/1", "wrong")
+    listing = sh.ok("undo", "-prefix", "app/", "-all-changes").decode()
+    expect("-all-changes\n    app/0\n    app/1\n2" in listing and "    app/4\n    and 2 more\n" in listing, listing)
+    listed = sh.deletes("app/", "-all-changes")[0]
+    expect(listed["keys"] == [{"key": "app/0"}, {"key": "app/1"}], listed)
+    expect(b"secret" not in sh.ok(*words_of(listed), "-dry-run") + listing.encode())
+    expect(sh.json(*words_of(listed), "-dry-run", "-diff")["changes"][0] ==
+           {"key": "app/0", "old_value": "wrong", "value": "secret"})
+    for flag in "-dry-run", "-yes":
+        expect(sh.ok(*words_of(listed), flag, "-diff").count(b"@@\n-wrong\n+secret\n") == 2, flag)
+    sh.fails(USAGE, "undo", "app/", "-diff", says=["-revisions"])
+
+
+@test
+def keys_with_their_own_leases_return_in_one_revision(story):
+    sh = Operator(story, story.server().start())
+    leases = [sh.json("put", f"app/{number:02}", "1", "-ttl", "1h")["lease"] for number in range(20)]
+    revision = sh.json("delete", "-prefix", "app/")["revision"]
+    sh.ok("lease", "revoke", leases[7])
+    link = MeteredLink(sh.address, round_trip_ms=200)
+    story.at_end(link.end)
+    done = sh.json("undo", "app/", "-revisions", str(revision), "-yes", "-addr", link.address)
+    expect(link.round_trips <= 8, link.round_trips)
+    expect((done["restored"], done["skipped"]) == (19, [{"key": "app/07", "reason": "lease_ended"}]), done)
+    expect(sh.json("get", "app/19")["mod_revision"] == revision + 1)
+    expect(sh.json("lease", "show", leases[19])["keys"] == [{"key": "app/19"}])
 
 
 @test

@@ -2,15 +2,16 @@
 #include "backup/times.h"
 #include "base/container.h"
 #include "phalanx/commands.h"
+#include "phalanx/history/report.h"
 #include "phalanx/history/restore.h"
 #include "phalanx/line/argument.h"
-#include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
 #define GROUPS_USUAL ((size_t)50)
+#define NAMED_KEYS_MAX ((size_t)5) /* of a group; its command previews the others */
 
 enum kind { DELETED, CREATED, OVERWRITTEN, MIXED };
 static const char *const kind_names[] = {"deleted", "created", "overwritten", "changed"};
@@ -26,6 +27,11 @@ struct group {
     bool is_bulk;
     bool is_interleaved; /* another client's changes may lie between `first` and `last` */
     char client[CLI_CLIENT_BYTES];
+    struct {
+        uint8_t data[KEY_BYTES_MAX];
+        size_t len;
+    } keys[NAMED_KEYS_MAX];
+    size_t key_count;
 };
 
 struct groups {
@@ -54,6 +60,18 @@ static bool continues(const struct group *earlier, const struct group *later) {
                                   later->first_at_ms <= earlier->last_at_ms + CLI_RUN_PAUSE_MS);
 }
 
+static struct bytes key_of(const struct group *group, size_t index) {
+    return bytes_of(group->keys[index].data, group->keys[index].len);
+}
+
+/* A key that is too long for the list counts among the others. */
+static void name_key(struct group *group, struct bytes key) {
+    if (group->key_count == NAMED_KEYS_MAX || key.len > KEY_BYTES_MAX)
+        return;
+    memcpy(group->keys[group->key_count].data, key.data, key.len);
+    group->keys[group->key_count++].len = key.len;
+}
+
 static void remove_group(struct groups *groups, size_t index) {
     groups->count--;
     memmove(&groups->list[index], &groups->list[index + 1],
@@ -66,7 +84,11 @@ static void add_group(struct listing *l, struct group added) {
     while (after > 0 && strcmp(groups->list[after - 1].client, added.client) != 0)
         after--;
     if (after > 0 && continues(&groups->list[after - 1], &added)) {
-        const struct group *earlier = &groups->list[after - 1];
+        struct group *earlier = &groups->list[after - 1];
+        for (size_t i = 0; i < added.key_count; i++)
+            name_key(earlier, key_of(&added, i));
+        memcpy(added.keys, earlier->keys, sizeof added.keys);
+        added.key_count = earlier->key_count;
         added.is_interleaved |=
             earlier->is_interleaved || after < groups->count || added.first < added.last;
         added.first = earlier->first;
@@ -109,6 +131,7 @@ static bool note(struct cli_past *past, const struct cli_change *change) {
         event->previous.mod_revision > l->revision.replaced)
         l->revision.replaced = event->previous.mod_revision;
     l->revision.count++;
+    name_key(&l->revision, event->item.key);
     return true;
 }
 
@@ -120,40 +143,33 @@ static void restart(struct cli_past *past) {
 
 /* ---- Printing -------------------------------------------------------------------------------- */
 
-/* The command that undoes a group, with the same cluster, backup and user. The caller frees it. */
-static char *command_of(const struct cli_past *d, const struct group *group) {
-    const struct cli_flags *f = d->flags;
-    char *text = NULL;
-    size_t len = 0;
-    FILE *out = open_memstream(&text, &len);
-    CHECK(out != NULL);
-    cli_print_key_command(out, "undo", d->prefix);
-    (void)fprintf(out, " -revisions %" PRId64, group->first);
-    if (group->last > group->first)
-        (void)fprintf(out, "-%" PRId64, group->last);
-    cli_print_connection_flags(out, f);
-    if (f->backup_url) {
-        (void)fputs(" -backup", out);
-        cli_print_shell_word(out, bytes_of_text(f->backup_url));
+static void print_keys(const struct group *group, enum cli_encoding encoding) {
+    for (size_t i = 0; i < group->key_count; i++) {
+        (void)fputs("    ", stdout);
+        cli_print_line_bytes(stdout, key_of(group, i), encoding);
+        putchar('\n');
     }
-    if (f->by || group->is_interleaved) {
-        (void)fputs(" -by", out);
-        cli_print_shell_word(out, bytes_of_text(group->client));
+    if (group->count > group->key_count)
+        printf("    and %" PRIu64 " more\n", group->count - group->key_count);
+}
+
+static void print_json_keys(struct json *json, const struct group *group,
+                            enum cli_encoding encoding) {
+    json_open(json, "keys", '[');
+    for (size_t i = 0; i < group->key_count; i++) {
+        json_open(json, NULL, '{');
+        cli_json_bytes(json, "key", key_of(group, i), encoding);
+        json_close(json, '}');
     }
-    if (f->cluster_id != 0)
-        (void)fprintf(out, " -cluster %016" PRIx64, f->cluster_id);
-    (void)fputs(f->wants_all_changes ? " -all-changes" : "", out);
-    (void)fputs(f->includes_locks ? " -include-locks" : "", out);
-    (void)fputs(f->allows_plaintext ? " -allow-plaintext" : "", out);
-    CHECK(fclose(out) == 0);
-    return text;
+    json_close(json, ']');
 }
 
 static void print_group(struct listing *l, const struct group *group) {
     char memory[BACKUP_TIME_BYTES];
     const char *time =
         group->first_at_ms ? backup_print_time(memory, group->first_at_ms) : "unknown";
-    char *command = command_of(&l->past, group);
+    const char *by = l->past.flags->by || group->is_interleaved ? group->client : NULL;
+    char *command = undo_command_of(&l->past, group->first, group->last, by);
     if (l->past.flags->is_json) {
         json_open(&l->json, NULL, '{');
         json_text(&l->json, "time", time);
@@ -163,6 +179,7 @@ static void print_group(struct listing *l, const struct group *group) {
         json_i64(&l->json, "first_revision", group->first);
         json_i64(&l->json, "last_revision", group->last);
         json_text(&l->json, "command", command);
+        print_json_keys(&l->json, group, l->past.flags->encoding);
         json_close(&l->json, '}');
     } else {
         printf("%s  %" PRIu64 " key%s %s%s by ", time, group->count, group->count == 1 ? "" : "s",
@@ -170,6 +187,7 @@ static void print_group(struct listing *l, const struct group *group) {
                group->first < group->last && !group->is_of_lease ? " one by one" : "");
         cli_print_escaped(stdout, bytes_of_text(group->client));
         printf("\n  %s\n", command);
+        print_keys(group, l->past.flags->encoding);
     }
     free(command);
 }
@@ -274,6 +292,8 @@ enum cli_exit cli_run_undo(const struct cli_invocation *invocation) {
     struct cli_argument prefix = {0};
     if (flags->is_confirmed && flags->first_revision == 0)
         return CLI_USAGE("undo: -yes requires -revisions; without both, undo lists the deletes");
+    if (flags->wants_diff && flags->first_revision == 0)
+        return CLI_USAGE("undo: -diff requires -revisions; `phalanx log -diff` shows all changes");
     if (!cli_argument_read(invocation, "PREFIX", invocation->arguments[0], &prefix))
         return CLI_EXIT_USAGE;
     struct listing l = {.past = {"undo", flags, .prefix = prefix.bytes,

@@ -5,9 +5,11 @@
 #include "base/prefix.h"
 #include "base/sha256.h"
 #include "kv/inspect.h"
+#include "phalanx/client/lease_calls.h"
+#include "phalanx/history/report.h"
 #include "phalanx/history/timeline.h"
 #include "phalanx/output/output.h"
-#include "phalanx/shared/folder/commit.h"
+#include "phalanx/shared/diff.h"
 #include "phalanx/shared/spool.h"
 
 #include <inttypes.h>
@@ -20,37 +22,11 @@
 #define BATCH_KEYS ((size_t)1024)
 #define BATCH_BYTES (256 * KIB)
 
-#define SHOWN_USUAL 20 /* default number of keys printed per outcome */
-
-enum fate {
-    RESTORED,
-    REMOVED,
-    PRESENT,
-    CHANGED,
-    DELETED_AGAIN,
-    LOCK,
-    LEASE_ENDED,
-    OVER_LIMIT,
-    FATE_COUNT
-};
-static const struct {
-    const char *name;
-    const char *reason;
-} fates[] = {
-    [RESTORED] = {"restored", NULL},
-    [REMOVED] = {"removed", NULL},
-    [CHANGED] = {"changed", "the key was changed since, or is already reverted"},
-    [OVER_LIMIT] = {"over_limit", "-limit was reached; repeat the command to continue"},
-    [PRESENT] = {"present", "the key exists again, with a newer or the restored value"},
-    [DELETED_AGAIN] = {"deleted_again", "a newer value was deleted later"},
-    [LOCK] = {"lock", "the key looks like a lock; if it is not one, add -include-locks"},
-    [LEASE_ENDED] = {"lease_ended", "the key's lease has ended"},
-};
-
 enum trait {
     IN_TIMELINE = 1, /* a delete needs to be only if its key is newer than the first revision */
     IS_PUT = 2,
     IS_CREATION = 4, /* the record has the new value and lease */
+    HAS_STATE = 8,
 };
 
 /* A change in the spool; the key and the previous value follow. */
@@ -61,24 +37,24 @@ struct record {
     uint32_t value_len;
     uint32_t is_chosen; /* 0: the record has no value, and only supersedes an earlier change */
     uint32_t traits;
+    uint64_t state; /* as in struct cli_moment. It is stored only with HAS_STATE */
 };
+#define RECORD_BYTES_MIN offsetof(struct record, state)
 
 struct undo {
     struct cli_past past;
     FILE *spool;
     bool is_resumed; /* an earlier run has written the spool */
     struct cli_timeline timeline;
-    bool is_atomic; /* -all-changes, and the changes may fit one transaction */
+    bool is_atomic;   /* -all-changes, and the changes may fit one transaction */
+    bool was_retried; /* a write, so it may have failed its own guards */
     /* One pass over the spool. */
-    bool writes;
-    uint64_t counts[FATE_COUNT];
-    uint64_t revision_count; /* that the writes have created */
-    struct cli_progress progress;
-    struct json json;
+    struct undo_report report;
+    int64_t later_revision; /* the newest change that keeps a key from being reverted; 0: none */
     struct cli_write batch[CLI_BATCH_GUARDED_MAX]; /* a key and its value share a buffer */
     size_t op_count;
     size_t op_bytes;
-    int64_t lease; /* of all puts among them */
+    bool has_queued; /* one of the keys has a place in the queue of a lock */
 };
 
 /* ---- Saving ---------------------------------------------------------------------------------- */
@@ -92,9 +68,18 @@ static uint64_t hash_of(struct bytes bytes) {
     return digest[0];
 }
 
+static uint64_t state_of(const struct kv_item *item) {
+    const uint64_t parts[] = {hash_of(item->value), (uint64_t)item->lease};
+    return hash_of(bytes_of(parts, sizeof parts));
+}
+
+static size_t stored_size(const struct record *record) {
+    return record->traits & HAS_STATE ? sizeof *record : RECORD_BYTES_MIN;
+}
+
 static struct cli_moment moment_of(const struct record *record, struct bytes key) {
     return (struct cli_moment){hash_of(key), record->revision, record->is_chosen,
-                               record->traits & IS_PUT};
+                               record->traits & IS_PUT, record->state};
 }
 
 /* Errors stay in the stream until cli_spool_rewind(). */
@@ -112,13 +97,14 @@ static bool save(struct cli_past *past, const struct cli_change *change) {
                                   is_chosen ? (uint32_t)item->value.len : 0,
                                   is_chosen,
                                   (is_in_timeline ? IN_TIMELINE : 0U) |
-                                      (event->is_delete ? 0U : IS_PUT) |
-                                      (event->has_previous ? 0U : IS_CREATION)};
+                                      (event->is_delete ? 0U : IS_PUT | HAS_STATE) |
+                                      (event->has_previous ? 0U : IS_CREATION),
+                                  event->is_delete ? 0 : state_of(&event->item)};
     if (u->is_resumed && is_in_timeline)
         cli_timeline_add(&u->timeline, moment_of(&record, item->key));
     if (u->is_resumed || !(is_chosen || is_in_timeline))
         return true;
-    (void)fwrite(&record, sizeof record, 1, u->spool);
+    (void)fwrite(&record, stored_size(&record), 1, u->spool);
     (void)fwrite(item->key.data, 1, record.key_len, u->spool);
     if (record.value_len > 0)
         (void)fwrite(item->value.data, 1, record.value_len, u->spool);
@@ -174,83 +160,96 @@ static enum cli_exit save_all(struct undo *u) {
     if (d->flags->cluster_id != 0 && d->flags->cluster_id != d->cluster_id && missing > last &&
         d->searched_count > live_count)
         missing = save_archived(d, 0, d->searched[live_count].last + 1);
-    if (missing <= d->compacted && d->flags->last_revision < d->compacted)
-        cli_error("undo: warning: revisions up to %" PRId64
-                  " could not all be read, so a key returns even if they deleted it again",
-                  d->compacted);
-    return CLI_EXIT_OK;
+    if (missing > d->compacted || last >= d->compacted || d->flags->accepts_loss)
+        return CLI_EXIT_OK;
+    /* A run that was begun must be able to finish, although its writes displace the history. */
+    cli_error("undo: %s: revisions up to %" PRId64
+              " could not all be read, so a key returns even if they deleted it again%s",
+              u->is_resumed ? "warning" : "nothing was changed", d->compacted,
+              u->is_resumed ? "" : "; add -accept-loss to allow that");
+    return u->is_resumed ? CLI_EXIT_OK : CLI_EXIT_ERROR;
 }
 
 /* ---- One pass -------------------------------------------------------------------------------- */
 
-static void tell(struct undo *u, struct bytes key, enum fate fate) {
-    const struct cli_flags *flags = u->past.flags;
-    bool is_shown = u->counts[fate]++ < (flags->limit > 0 ? (uint64_t)flags->limit : SHOWN_USUAL);
-    if (flags->is_json && fates[fate].reason) {
-        json_open(&u->json, NULL, '{');
-        cli_json_bytes(&u->json, "key", key, flags->encoding);
-        json_text(&u->json, "reason", fates[fate].name);
-        json_close(&u->json, '}');
-    } else if (!flags->is_json && is_shown) {
-        cli_progress_close(&(struct cli_progress){.is_shown = u->progress.is_shown});
-        fputs(fate == RESTORED ? "restore\t" : fate == REMOVED ? "delete\t" : "skip\t", stdout);
-        cli_print_line_bytes(stdout, key, flags->encoding);
-        printf(fates[fate].reason ? "\t%s\n" : "\n", fates[fate].reason);
-    }
-}
-
 static uint64_t reverted_count(const struct undo *u) {
-    return u->counts[RESTORED] + u->counts[REMOVED];
+    return undo_reverted_count(&u->report);
 }
 
-static void tell_result(void *context, const struct cli_write *write, bool is_applied) {
-    if (is_applied)
-        tell(context, write->key, write->is_delete ? REMOVED : RESTORED);
-    else
-        tell(context, write->key, write->mod_revision == 0 ? PRESENT : CHANGED);
-}
-
-/* Sends a part of the batch, in halves if it exceeds a limit of the servers. */
+/* Sends a part of the batch. It is halved if it exceeds a limit of the servers, or if one of its
+ * leases has just ended. */
 static enum cli_exit send_guarded(struct undo *u, const struct cli_write *writes, size_t count) {
     struct cli_caller *caller = u->past.caller;
-    struct cli_commit commit = {"undo", writes, count, .is_preview = !u->writes};
+    struct undo_report *report = &u->report;
+    struct cli_commit commit = {"undo", writes, count, .is_preview = !report->writes};
     uint64_t reverted_before = reverted_count(u);
     if (u->is_atomic) /* a slow link gets as much time as for separate batches */
         cli_caller_set_timeout(caller, u->past.flags->timeout_ms * (1 + u->op_bytes / BATCH_BYTES));
-    enum cli_exit end = cli_commit_each(&commit, caller, false, tell_result, u);
-    if (commit.is_too_large) {
+    enum cli_exit end =
+        cli_commit_each(&commit, caller, report->shows_diffs, undo_report_write, report);
+    bool has_ended = cli_caller_code(caller) == RPC_NOT_FOUND;
+    if (commit.is_too_large || (has_ended && count > 1)) {
         end = send_guarded(u, writes, count / 2);
         return end == CLI_EXIT_OK ? send_guarded(u, writes + count / 2, count - count / 2) : end;
     }
-    bool has_ended = cli_caller_code(caller) == RPC_NOT_FOUND;
-    for (size_t i = 0; has_ended && i < count; i++)
-        tell(u, writes[i].key, LEASE_ENDED);
-    u->revision_count += u->writes && reverted_count(u) > reverted_before;
+    if (has_ended)
+        undo_report_skip(report, writes->key, UNDO_LEASE_ENDED);
+    u->was_retried |= report->writes && cli_caller_was_retried(caller);
+    report->revision_count += report->writes && reverted_count(u) > reverted_before;
     return has_ended ? CLI_EXIT_OK : end;
 }
 
-static enum cli_exit send_batch(struct undo *u) {
-    const struct kv_request lease = {.operation = KV_LEASE_READ, .lease = u->lease};
-    struct kv_response response = {0};
+static const struct cli_lease_call *find_lease(const struct cli_lease_calls *calls, int64_t lease) {
+    for (size_t i = 0; i < calls->count; i++)
+        if (calls->list[i].id == lease)
+            return &calls->list[i];
+    return NULL;
+}
+
+/* Removes the keys whose lease has ended from the batch. It reads many leases at once. */
+static enum cli_exit drop_ended(struct undo *u) {
+    struct cli_lease_calls calls = {.operation = KV_LEASE_READ};
     enum cli_exit end = CLI_EXIT_OK;
-    if (lease.lease != 0)
-        end = cli_caller_etcd(u->past.caller, "undo", &lease, NULL, true, &response);
-    bool has_ended = response.ttl_s < 0;
-    if (end == CLI_EXIT_OK && !has_ended)
-        end = send_guarded(u, u->batch, u->op_count);
-    for (size_t i = 0; i < u->op_count; i++) {
-        if (has_ended)
-            tell(u, u->batch[i].key, LEASE_ENDED);
-        free((void *)u->batch[i].key.data);
+    size_t kept_count = 0;
+    for (size_t first = 0, next = 0; first < u->op_count;) {
+        for (calls.count = 0; next < u->op_count && calls.count < CLI_LEASE_CALLS_MAX; next++)
+            if (u->batch[next].lease != 0 && !find_lease(&calls, u->batch[next].lease))
+                calls.list[calls.count++] = (struct cli_lease_call){.id = u->batch[next].lease};
+        if (end == CLI_EXIT_OK)
+            end = cli_lease_calls_run(&calls, u->past.caller, "undo");
+        for (; first < next; first++) {
+            const struct cli_write write = u->batch[first];
+            const struct cli_lease_call *call = find_lease(&calls, write.lease);
+            if (end == CLI_EXIT_OK && call != NULL && call->ttl_s == 0) {
+                undo_report_skip(&u->report, write.key, UNDO_LEASE_ENDED);
+                free((void *)write.key.data);
+            } else {
+                u->batch[kept_count++] = write;
+            }
+        }
     }
-    cli_progress_add(&u->progress, u->op_count, u->op_bytes);
+    u->op_count = kept_count;
+    return end;
+}
+
+static enum cli_exit send_batch(struct undo *u) {
+    enum cli_exit end = drop_ended(u);
+    if (end == CLI_EXIT_OK && u->op_count > 0)
+        end = send_guarded(u, u->batch, u->op_count);
+    for (size_t i = 0; i < u->op_count; i++)
+        free((void *)u->batch[i].key.data);
+    cli_progress_add(&u->report.progress, u->op_count, u->op_bytes);
     u->op_count = u->op_bytes = 0;
+    u->has_queued = false;
     return end;
 }
 
 /* Returns false at EOF or on error. The caller frees the key, whose allocation holds the value. */
 static bool read_record(FILE *spool, struct record *ret_record, struct kv_item *ret_item) {
-    if (fread(ret_record, sizeof *ret_record, 1, spool) != 1)
+    ret_record->state = 0;
+    if (fread(ret_record, RECORD_BYTES_MIN, 1, spool) != 1 ||
+        ((ret_record->traits & HAS_STATE) &&
+         fread(&ret_record->state, sizeof ret_record->state, 1, spool) != 1))
         return false;
     size_t len = (size_t)ret_record->key_len + ret_record->value_len;
     uint8_t *data = malloc(len);
@@ -272,24 +271,48 @@ static bool looks_like_lock(const struct kv_item *item) {
                                      has_prefix(item->key, bytes_of_text("/locks/")));
 }
 
-/* Returns FATE_COUNT if there is nothing to do or report. `ret_expected` is the modification
+/* With -all-changes, later changes of a key are no obstacle if they were undone. Returns the key's
+ * newest change, or NULL if the key must stay as it is. */
+static const struct cli_moment *find_revertible(struct undo *u, const struct record *record,
+                                                const struct kv_item *item,
+                                                const struct cli_moment *last) {
+    const struct cli_moment *newest = cli_timeline_newest(&u->timeline, *last);
+    if (newest->revision == last->revision)
+        return newest;
+    bool is_reverted = record->traits & IS_CREATION
+                           ? !newest->is_put
+                           : newest->is_put && newest->state == state_of(item);
+    if (is_reverted)
+        return NULL;
+    if (cli_timeline_has_state(&u->timeline, moment_of(record, item->key), last->revision, newest))
+        return newest;
+    if (newest->revision > u->later_revision)
+        u->later_revision = newest->revision;
+    return NULL;
+}
+
+/* Returns UNDO_FATE_COUNT if there is nothing to do or report. `ret_expected` is the modification
  * revision that the key must still have; 0: it must be absent. */
-static enum fate decide(const struct undo *u, const struct record *record,
-                        const struct kv_item *item, int64_t *ret_expected) {
+static enum undo_fate decide(struct undo *u, const struct record *record,
+                             const struct kv_item *item, int64_t *ret_expected) {
     const struct cli_moment own = moment_of(record, item->key), *last = &own;
     bool is_creation = record->traits & IS_CREATION;
     if (own.is_chosen && u->past.wants_puts)
         last = cli_timeline_run_end(&u->timeline, own);
     if (!own.is_chosen || !last || (is_creation && !last->is_put))
-        return FATE_COUNT;
+        return UNDO_FATE_COUNT;
     /* Deleting the key of a held lock admits a second holder, so that spares every form. */
     if (!u->past.flags->includes_locks &&
         (is_creation ? kv_item_is_lock(item) : looks_like_lock(item)))
-        return LOCK;
-    if (cli_timeline_next(&u->timeline, *last))
-        return u->past.wants_puts ? CHANGED : DELETED_AGAIN;
+        return UNDO_LOCK;
+    if (!u->past.wants_puts && cli_timeline_next(&u->timeline, *last))
+        return UNDO_DELETED_AGAIN;
+    if (u->past.wants_puts)
+        last = find_revertible(u, record, item, last);
+    if (last == NULL)
+        return UNDO_CHANGED;
     *ret_expected = last->is_put ? last->revision : 0;
-    return is_creation ? REMOVED : RESTORED;
+    return is_creation ? UNDO_REMOVED : UNDO_RESTORED;
 }
 
 static bool is_at_limit(const struct undo *u) {
@@ -302,68 +325,41 @@ static enum cli_exit take_item(struct undo *u, const struct record *record,
                                const struct kv_item *item) {
     int64_t expected = 0;
     enum cli_exit end = CLI_EXIT_OK;
-    enum fate fate = decide(u, record, item, &expected);
-    int64_t lease = fate == RESTORED ? item->lease : 0;
-    bool reverts = fate == RESTORED || fate == REMOVED;
+    enum undo_fate fate = decide(u, record, item, &expected);
+    int64_t lease = fate == UNDO_RESTORED ? item->lease : 0;
+    bool reverts = fate == UNDO_RESTORED || fate == UNDO_REMOVED;
     size_t bytes = item->key.len + item->value.len;
     bool is_full =
         !u->is_atomic && (u->op_count == BATCH_KEYS || u->op_bytes + bytes > BATCH_BYTES);
-    if (reverts && u->op_count > 0 && (is_full || lease != u->lease || is_at_limit(u)))
+    /* A queue is served in the order of revisions, so its keys must not share one. */
+    bool is_queued = cli_is_queued(item->key, lease) && kv_item_is_lock(item);
+    if (reverts && u->op_count > 0 && (is_full || (is_queued && u->has_queued) || is_at_limit(u)))
         end = send_batch(u);
     if (!reverts || is_at_limit(u) || end != CLI_EXIT_OK) {
-        if (fate != FATE_COUNT && end == CLI_EXIT_OK)
-            tell(u, item->key, reverts ? OVER_LIMIT : fate);
+        if (fate != UNDO_FATE_COUNT && end == CLI_EXIT_OK)
+            undo_report_skip(&u->report, item->key, reverts ? UNDO_OVER_LIMIT : fate);
         free((void *)item->key.data);
         return end;
     }
-    u->batch[u->op_count++] =
-        (struct cli_write){item->key, item->value, expected, lease, .is_delete = fate == REMOVED};
+    u->batch[u->op_count++] = (struct cli_write){item->key, item->value, expected, lease,
+                                                 .is_delete = fate == UNDO_REMOVED};
     u->op_bytes += bytes;
-    u->lease = lease;
+    u->has_queued |= is_queued;
     return end;
-}
-
-static void print_counts(struct undo *u) {
-    if (u->past.flags->is_json) {
-        json_close(&u->json, ']');
-        json_bool(&u->json, "dry_run", !u->writes);
-        for (enum fate fate = 0; fate < FATE_COUNT; fate++)
-            json_u64(&u->json, fates[fate].name, u->counts[fate]);
-        cli_json_end(&u->json);
-        return;
-    }
-    printf("%s %" PRIu64 " keys\n", u->writes ? "restored" : "would restore", u->counts[RESTORED]);
-    if (u->counts[REMOVED] > 0)
-        printf("%s %" PRIu64 " keys that these revisions created\n",
-               u->writes ? "deleted" : "would delete", u->counts[REMOVED]);
-    if (u->past.wants_puts && u->revision_count > 1)
-        printf("this took %" PRIu64
-               " revisions: the changes exceed one transaction, or their leases differ\n",
-               u->revision_count);
-    for (enum fate fate = PRESENT; fate < FATE_COUNT; fate++)
-        if (u->counts[fate] > 0)
-            printf("%s %" PRIu64 " keys: %s\n", u->writes ? "skipped" : "would skip",
-                   u->counts[fate], fates[fate].reason);
 }
 
 static enum cli_exit pass(struct undo *u, bool writes) {
     struct record record;
     struct kv_item item;
     enum cli_exit end = cli_spool_rewind(u->spool, "undo") ? CLI_EXIT_OK : CLI_EXIT_ERROR;
-    u->writes = writes;
-    memset(u->counts, 0, sizeof u->counts);
-    cli_progress_init(&u->progress, "undo", "keys", false);
-    u->json = (struct json){.w = cli_stdout()};
-    if (u->past.flags->is_json) {
-        json_open(&u->json, NULL, '{');
-        json_open(&u->json, "skipped", '[');
-    }
+    undo_report_begin(&u->report, u->past.flags, writes);
     while (end == CLI_EXIT_OK && read_record(u->spool, &record, &item))
         end = take_item(u, &record, &item);
     if (end == CLI_EXIT_OK && u->op_count > 0)
         end = send_batch(u);
-    cli_progress_close(&u->progress);
-    print_counts(u);
+    undo_report_end(&u->report);
+    if (end == CLI_EXIT_OK && u->report.has_diff_failed)
+        return CLI_EXIT_ERROR;
     if (end != CLI_EXIT_OK || feof(u->spool))
         return end;
     cli_error("undo: cannot read %s", cli_spool_path());
@@ -381,7 +377,7 @@ static enum cli_exit survey(struct undo *u) {
     if (!cli_spool_rewind(u->spool, "undo"))
         return CLI_EXIT_ERROR;
     for (; read_record(u->spool, &record, &item); free((void *)item.key.data)) {
-        whole_bytes += (long)(sizeof record + item.key.len + item.value.len);
+        whole_bytes += (long)(stored_size(&record) + item.key.len + item.value.len);
         chosen_count += record.is_chosen;
         chosen_bytes += record.is_chosen ? item.key.len + item.value.len : 0;
         if (record.traits & IN_TIMELINE)
@@ -409,9 +405,11 @@ static enum cli_exit survey(struct undo *u) {
 static bool confirm(const struct undo *u) {
     char reply[8] = "";
     (void)cli_output_flush(); /* write errors are reported at exit */
-    (void)fprintf(stderr, "Restore %" PRIu64 " keys", u->counts[RESTORED]);
-    (void)fprintf(stderr, u->counts[REMOVED] > 0 ? " and delete %" PRIu64 "? [y/N] " : "? [y/N] ",
-                  u->counts[REMOVED]);
+    (void)fprintf(stderr, "Restore %" PRIu64 " keys", u->report.counts[UNDO_RESTORED]);
+    (void)fprintf(stderr,
+                  u->report.counts[UNDO_REMOVED] > 0 ? " and delete %" PRIu64 "? [y/N] "
+                                                     : "? [y/N] ",
+                  u->report.counts[UNDO_REMOVED]);
     if (!fgets(reply, sizeof reply, stdin) || !isatty(STDIN_FILENO))
         (void)fputc('\n', stderr);
     reply[strcspn(reply, "\r\n")] = '\0';
@@ -421,6 +419,29 @@ static bool confirm(const struct undo *u) {
     return false;
 }
 
+/* Restoring nothing is a success only if an earlier run has done the work. */
+static enum cli_exit conclude(const struct undo *u) {
+    if (reverted_count(u) > 0 || u->is_resumed)
+        return CLI_EXIT_OK;
+    (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
+    if (u->was_retried) {
+        cli_error("undo: a write was repeated, so its first attempt may have restored the skipped "
+                  "keys; check their values");
+        return CLI_EXIT_UNKNOWN;
+    }
+    if (u->later_revision == 0) {
+        cli_error("undo: nothing was restored: every key was skipped");
+        return CLI_EXIT_PRECONDITION;
+    }
+    char *command =
+        undo_command_of(&u->past, u->past.flags->first_revision, u->later_revision, NULL);
+    cli_error("undo: nothing was restored: the keys were changed again. To revert the later "
+              "changes too: %s",
+              command);
+    free(command);
+    return CLI_EXIT_PRECONDITION;
+}
+
 static enum cli_exit undo(struct undo *u, const char *name) {
     const struct cli_flags *flags = u->past.flags;
     enum cli_exit end = save_all(u);
@@ -428,8 +449,10 @@ static enum cli_exit undo(struct undo *u, const char *name) {
         end = survey(u);
     if (end == CLI_EXIT_OK && (!flags->is_confirmed || flags->is_dry_run)) {
         end = pass(u, false);
-        if (end != CLI_EXIT_OK || flags->is_dry_run || reverted_count(u) == 0)
+        if (end != CLI_EXIT_OK || flags->is_dry_run)
             return end;
+        if (reverted_count(u) == 0)
+            return conclude(u);
         end = confirm(u) ? CLI_EXIT_OK : CLI_EXIT_ERROR;
     }
     if (end != CLI_EXIT_OK)
@@ -441,7 +464,7 @@ static enum cli_exit undo(struct undo *u, const char *name) {
         cli_error("undo: not finished: the values are saved in %s; repeat the command on this "
                   "machine to continue",
                   cli_spool_path());
-    return end;
+    return end == CLI_EXIT_OK ? conclude(u) : end;
 }
 
 enum cli_exit cli_undo_restore(const struct cli_past *search) {
@@ -457,6 +480,8 @@ enum cli_exit cli_undo_restore(const struct cli_past *search) {
         cli_error("undo: -revisions: the newest revision is %" PRId64, search->newest);
         return CLI_EXIT_NOT_FOUND;
     }
+    if (flags->wants_diff && !flags->is_json && !cli_diff_is_available("undo"))
+        return CLI_EXIT_ERROR;
     (void)snprintf(name, sizeof name, "phalanx-undo-%" PRId64 "-%" PRId64 "-%016" PRIx64,
                    flags->first_revision, flags->last_revision,
                    hash_of(bytes_of(choice, sizeof choice)));
@@ -470,8 +495,9 @@ enum cli_exit cli_undo_restore(const struct cli_past *search) {
     if (!u->is_resumed)
         u->spool = cli_spool_create("undo");
     enum cli_exit end = u->spool ? undo(u, name) : CLI_EXIT_ERROR;
-    cli_spool_close(u->spool, end == CLI_EXIT_OK && u->counts[OVER_LIMIT] == 0 &&
-                                  (u->writes || reverted_count(u) == 0));
+    bool is_finished = end == CLI_EXIT_OK || end == CLI_EXIT_PRECONDITION;
+    cli_spool_close(u->spool, is_finished && u->report.counts[UNDO_OVER_LIMIT] == 0 &&
+                                  (u->report.writes || reverted_count(u) == 0));
     cli_past_close(&u->past);
     free(u->timeline.moments);
     free(u);

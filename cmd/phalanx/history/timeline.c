@@ -23,8 +23,8 @@ void cli_timeline_sort(struct cli_timeline *timeline) {
         qsort(timeline->moments, timeline->count, sizeof *timeline->moments, compare);
 }
 
-const struct cli_moment *cli_timeline_next(const struct cli_timeline *timeline,
-                                           struct cli_moment moment) {
+/* The number of changes up to and including `moment`. */
+static size_t count_until(const struct cli_timeline *timeline, struct cli_moment moment) {
     size_t low = 0;
     for (size_t high = timeline->count; low < high;) {
         size_t middle = low + (high - low) / 2;
@@ -33,6 +33,12 @@ const struct cli_moment *cli_timeline_next(const struct cli_timeline *timeline,
         else
             high = middle;
     }
+    return low;
+}
+
+const struct cli_moment *cli_timeline_next(const struct cli_timeline *timeline,
+                                           struct cli_moment moment) {
+    size_t low = count_until(timeline, moment);
     bool is_found = low < timeline->count && timeline->moments[low].key_hash == moment.key_hash;
     return is_found ? &timeline->moments[low] : NULL;
 }
@@ -49,4 +55,23 @@ const struct cli_moment *cli_timeline_run_end(const struct cli_timeline *timelin
     while (at && !at->is_chosen)
         at = cli_timeline_next(timeline, *at);
     return at ? NULL : last;
+}
+
+const struct cli_moment *cli_timeline_newest(const struct cli_timeline *timeline,
+                                             struct cli_moment moment) {
+    moment.revision = INT64_MAX;
+    size_t count = count_until(timeline, moment);
+    CHECK(count > 0 && timeline->moments[count - 1].key_hash == moment.key_hash);
+    return &timeline->moments[count - 1];
+}
+
+bool cli_timeline_has_state(const struct cli_timeline *timeline, struct cli_moment first,
+                            int64_t last_revision, const struct cli_moment *other) {
+    if (other->is_put && other->state == 0)
+        return false;
+    for (const struct cli_moment *at = &first; at && at->revision <= last_revision;
+         at = cli_timeline_next(timeline, *at))
+        if (at->is_put == other->is_put && at->state == other->state)
+            return true;
+    return false;
 }

@@ -12,6 +12,7 @@ struct cli_moment {
     int64_t revision;
     bool is_chosen; /* by -revisions and -by */
     bool is_put;
+    uint64_t state; /* a hash of the value and the lease afterward; 0: absent, or not known */
 };
 
 struct cli_timeline {
@@ -31,5 +32,14 @@ const struct cli_moment *cli_timeline_next(const struct cli_timeline *timeline,
  * that run, returns the run's last change, and otherwise NULL. */
 const struct cli_moment *cli_timeline_run_end(const struct cli_timeline *timeline,
                                               struct cli_moment moment);
+
+/* Whether one of a key's changes, from `first` up to `last_revision`, has left it in the same state
+ * as `other` has. */
+bool cli_timeline_has_state(const struct cli_timeline *timeline, struct cli_moment first,
+                            int64_t last_revision, const struct cli_moment *other);
+
+/* The key's newest change. The timeline must have `moment`. */
+const struct cli_moment *cli_timeline_newest(const struct cli_timeline *timeline,
+                                             struct cli_moment moment);
 
 #endif
