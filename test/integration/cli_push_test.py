@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`phalanx push` writes a folder in one revision, or not at all."""
 import os
+import subprocess
 
 import support.proto  # noqa: F401 - configures gRPC before its first import
 from support import expect, main, test
@@ -215,15 +216,59 @@ def follows_links_inside_the_folder_but_never_into_git(story):
 
 
 @test
-def names_the_modes_that_hosts_will_not_get(story):
+def names_the_executable_files(story):
     sh, folder = start(story)
-    path = write(folder, dict.fromkeys(["run.sh", ".env", "keys/a", "plain"], b"1"))
-    sh.ok("push", path, "app")
-    for name, mode in {"run.sh": 0o755, ".env": 0o600, "keys": 0o700, "plain": 0o444}.items():
-        (folder / name).chmod(mode)
+    path = write(folder, dict.fromkeys(["run.sh", "plain"], b"1"))
+    (folder / "run.sh").chmod(0o755)
+    (folder / "plain").chmod(0o444)
     status, _, err = sh("push", path, "app")
-    said = b"run.sh is executable", b"chmod +x", b".env is private", b"keys is private", b"git archive"
-    expect(status == OK and all(words in err for words in said) and b"/plain" not in err, err)
+    expect(status == OK and b"run.sh is executable" in err and b"chmod +x" in err and b"/plain" not in err, err)
+
+
+@test
+def refuses_files_that_are_more_private_than_their_folder(story):
+    sh, folder = start(story)
+    path = write(folder, dict.fromkeys([".env", "keys/a", "plain"], b"1"))
+    for name, mode in {".": 0o755, ".env": 0o600, "keys": 0o750, "keys/a": 0o644, "plain": 0o644}.items():
+        (folder / name).chmod(mode)
+    for flags in [], ["-dry-run", "-diff"]:
+        sh.fails(ERROR, "push", path, "app", *flags, says=[".env is private, keys/a is private.", "-include-private"])
+    folder.chmod(0o750)
+    sh.fails(ERROR, "push", path, "app", says=[".env is private."])
+    expect(revision(sh) == 1)
+    sh.ok("push", path, "app", "-include-private")
+    folder.chmod(0o700)
+    sh.ok("push", path, "other")
+
+
+@test
+def refuses_files_that_git_ignores_unless_it_ignores_their_folder(story):
+    sh, folder = start(story)
+    write(folder, {".gitignore": b"*.key\r\nbuild/\n.phalanx*", "conf/tracked.key": b"1", "conf/new": b"1",
+                   "build/a.key": b"1", "conf/.phalanx-mirror-state/old": b"1",
+                   "conf/module/.gitignore": b"token", "conf/module/b.key": b"1"})
+    for words in ["init", "-q"], ["add", "-f", "conf/tracked.key"], ["init", "-q", "conf/module"]:
+        subprocess.run(["git", "-C", folder, *words], check=True)
+    conf = str(folder / "conf")
+    sh.ok("push", conf, "app")
+    sh.ok("push", str(folder / "build"), "built")
+    sh.fails(ERROR, "push", str(folder), "all", says=["build/a.key is ignored by git"])
+    Operator(story, sh, PATH=conf).fails(ERROR, "push", conf, "app", says=["cannot run git", "-include-private"])
+    write(folder, {"conf/deep/a b.key": b"secret", "conf/module/token": b"secret"})
+    sh.fails(ERROR, "push", conf, "app", says=["deep/a b.key is ignored by git, module/token is ignored by git."])
+    in_hook = Operator(story, sh, GIT_DIR=".")
+    in_hook.fails(ERROR, "push", conf, "app", says=["deep/a b.key is ignored by git"])
+    expect(revision(sh) == 3 and len(changes(sh.json("push", conf, "app", "-include-private"))) == 2)
+
+
+@test
+def only_diff_shows_the_values(story):
+    sh, folder = start(story)
+    sh.fill({"app/a": "old", "app/gone": "1"})
+    words = "push", write(folder, {"a": b"secret"}), "app", "-delete", "-dry-run"
+    expect(b"secret" not in sh.ok(*words) + sh.ok(*words, "-o", "json"))
+    expect(sh.ok(*words, "-diff") == b"update\tapp/a\n--- app/a\n+++ app/a\n@@ -1 +1 @@\n-old\n+secret\n"
+           b"delete\tapp/gone\n--- app/gone\n+++ /dev/null\n@@ -1 +0,0 @@\n-1\nwould change 2 keys\n")
 
 
 @test

@@ -1,6 +1,7 @@
 #include "phalanx/config/push/files.h"
 
 #include "base/prefix.h"
+#include "phalanx/config/push/git.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/mirrors/file_name.h"
 
@@ -15,17 +16,24 @@
 /* A few links between folders can multiply their entries without adding a byte. */
 #define LINKED_ENTRIES_MAX 100000
 
+#define SECRETS_SHOWN_MAX 5
+
 static const char empty_submodule[] =
     "empty, and may be a git submodule; check it out, or remove it";
 
 struct walk {
     const char *path; /* as it was given */
     struct cli_folder *folder;
+    bool includes_private;
     int root;
     char root_path[PATH_MAX]; /* absolute, without links or a final slash */
     size_t linked_count;
     bool has_executable;
-    bool has_private;
+    mode_t root_mode;
+    bool has_gitignore;
+    struct failure git_failure;
+    size_t secret_count; /* files that are private or ignored */
+    struct failure secrets;
 };
 
 /* A file or directory that is being read. */
@@ -34,6 +42,7 @@ struct entry {
     const char *name;           /* relative to the folder */
     struct stat info;           /* of a link: that of its target */
     bool is_linked;             /* a link leads to it, or to one of its parents */
+    bool is_private;            /* by its own mode, or by that of a parent */
 };
 
 static bool fail(const struct walk *walk, const char *name) {
@@ -50,17 +59,6 @@ static bool skip(struct walk *walk, const char *name, const char *kind) {
 
 bool push_is_submodule(const struct cli_folder_item *item) {
     return item->omission == empty_submodule;
-}
-
-static bool has_submodules(const struct walk *walk) {
-    char path[PATH_MAX + sizeof "/.gitmodules"];
-    char *end = realpath(walk->path, path) ? strchr(path, '\0') : NULL;
-    for (; end != NULL; end = memrchr(path, '/', (size_t)(end - path))) {
-        memcpy(end, "/.gitmodules", sizeof "/.gitmodules");
-        if (access(path, F_OK) == 0)
-            return true;
-    }
-    return false;
 }
 
 static bool read_file(struct walk *walk, int fd, const char *name, size_t size) {
@@ -87,39 +85,92 @@ static bool read_file(struct walk *walk, int fd, const char *name, size_t size) 
     return true;
 }
 
-/* ---- Modes, which keys do not store ---------------------------------------------------------- */
+/* ---- Files that are not meant for the hosts -------------------------------------------------- */
 
-static void warn_of_mode(struct walk *walk, const struct entry *entry) {
-    mode_t mode = entry->info.st_mode;
-    bool is_executable = S_ISREG(mode) && (mode & S_IXUSR), is_private = !(mode & S_IROTH);
-    if (is_executable || is_private)
-        cli_error("push: warning: %s/%s is %s (mode %03o)", walk->path, entry->name,
-                  !is_private     ? "executable"
-                  : is_executable ? "private and executable"
-                                  : "private",
-                  mode & ACCESSPERMS);
-    walk->has_executable |= is_executable;
-    walk->has_private |= is_private;
+/* Keys have no mode, so the hosts' files are readable by all. */
+static bool is_more_private(mode_t mode, mode_t than) {
+    mode_t needed = than & S_IROTH ? S_IROTH : S_IRGRP | S_IROTH;
+    return (than & needed) != 0 && (mode & needed) == 0;
 }
 
-static void advise_on_modes(const struct walk *walk) {
-    if (walk->has_executable)
-        cli_error("push: hosts get files without the executable bit. Run a script through its "
-                  "interpreter, or add `chmod +x FILE` to the mirror's -check or -exec");
-    if (walk->has_private)
-        cli_error(
-            "push: private files go to every host, by default readable by all. Push the output of "
-            "`git archive` to leave out ignored files, or run the mirrors with umask 077");
+static void note_secret(struct walk *walk, const char *name, const char *kind) {
+    if (!walk->includes_private && walk->secret_count++ < SECRETS_SHOWN_MAX)
+        failure_print(&walk->secrets, "%s%s%.120s is %s", walk->secrets.text,
+                      walk->secret_count > 1 ? ", " : "", name, kind);
 }
-
-/* ---- Walking --------------------------------------------------------------------------------- */
-
-static bool read_directory(struct walk *walk, int fd, const struct entry *directory);
 
 static bool is_ignored(struct bytes name) {
     return bytes_equal(name, bytes_of_text(".git")) ||
            has_prefix(name, bytes_of_text(MIRROR_STATE_PREFIX "-"));
 }
+
+static bool is_in_ignored(const char *path) {
+    for (size_t len = 0; *path != '\0'; path += len + (path[len] == '/')) {
+        len = strcspn(path, "/");
+        if (is_ignored(bytes_of(path, len)))
+            return true;
+    }
+    return false;
+}
+
+/* Git is asked about the root, and about each submodule, which has its own rules. */
+static void ask_git(struct walk *walk, int fd, const struct entry *directory) {
+    char *path = NULL;
+    struct bytes names = {0};
+    walk->has_gitignore |= faccessat(fd, ".gitignore", F_OK, 0) == 0;
+    if (walk->includes_private || (directory->parent && faccessat(fd, ".git", F_OK, 0) != 0))
+        return;
+    const char *slash = directory->parent ? "/" : "";
+    CHECK(asprintf(&path, "%s%s%s", walk->root_path, slash, directory->name) > 0);
+    bool is_listed = push_git_list_ignored(path, &walk->folder->arena, &names, &walk->git_failure);
+    for (size_t at = 0, len = 0; is_listed && at < names.len; at += len + 1) {
+        char name[PATH_MAX];
+        const char *listed = (const char *)names.data + at;
+        len = strnlen(listed, names.len - at);
+        (void)snprintf(name, sizeof name, "%s%s%.*s", directory->name, slash, (int)len, listed);
+        if (!is_in_ignored(name))
+            note_secret(walk, name, "ignored by git");
+    }
+    free(path);
+}
+
+static bool check_secrets(const struct walk *walk) {
+    if (walk->secret_count > 0) {
+        cli_error("push: nothing was changed: in %s, %s%s. The hosts would get such files, "
+                  "readable by all. Move them away, push the output of `git archive`, or add "
+                  "-include-private",
+                  walk->path, walk->secrets.text,
+                  walk->secret_count > SECRETS_SHOWN_MAX ? ", and there are more" : "");
+        return false;
+    }
+    if (walk->git_failure.text[0] != '\0' &&
+        (walk->has_gitignore || push_has_above(walk->root_path, ".gitignore"))) {
+        cli_error("push: nothing was changed: cannot tell which files of %s git ignores (%s); add "
+                  "-include-private to push all of them",
+                  walk->path, walk->git_failure.text);
+        return false;
+    }
+    return true;
+}
+
+/* A link's target is checked under its own name. */
+static void check_mode(struct walk *walk, struct entry *entry) {
+    mode_t mode = entry->info.st_mode;
+    if (entry->is_linked)
+        return;
+    entry->is_private |= is_more_private(mode, walk->root_mode);
+    if (S_ISREG(mode) && entry->is_private)
+        note_secret(walk, entry->name, "private");
+    if (S_ISREG(mode) && (mode & S_IXUSR)) {
+        cli_error("push: warning: %s/%s is executable (mode %03o)", walk->path, entry->name,
+                  mode & ACCESSPERMS);
+        walk->has_executable = true;
+    }
+}
+
+/* ---- Walking --------------------------------------------------------------------------------- */
+
+static bool read_directory(struct walk *walk, int fd, const struct entry *directory);
 
 static bool is_own_parent(const struct entry *entry) {
     for (const struct entry *parent = entry->parent; parent; parent = parent->parent)
@@ -129,8 +180,7 @@ static bool is_own_parent(const struct entry *entry) {
 }
 
 /* The entry's content is that of `leaf` in the directory `parent`. */
-static bool read_content(struct walk *walk, int parent, const char *leaf,
-                         const struct entry *entry) {
+static bool read_content(struct walk *walk, int parent, const char *leaf, struct entry *entry) {
     bool is_directory = S_ISDIR(entry->info.st_mode);
     if (!S_ISREG(entry->info.st_mode) && !is_directory)
         return skip(walk, entry->name, "not a regular file");
@@ -139,8 +189,7 @@ static bool read_content(struct walk *walk, int parent, const char *leaf,
     int fd = openat(parent, leaf, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return fail(walk, entry->name);
-    if (!entry->is_linked) /* a link's target gets the warning under its own name */
-        warn_of_mode(walk, entry);
+    check_mode(walk, entry);
     bool is_read = is_directory ? read_directory(walk, fd, entry)
                                 : read_file(walk, fd, entry->name, (size_t)entry->info.st_size);
     (void)close(fd);
@@ -158,10 +207,7 @@ static const char *check_target(const struct walk *walk, const char *target) {
     if (strncmp(target, walk->root_path, len) != 0 || target[len] != '/')
         return "a symbolic link that leaves the folder; point it at a file inside, by a relative "
                "path";
-    for (const char *slash = target + len; slash; slash = strchr(slash + 1, '/'))
-        if (is_ignored(bytes_of(slash + 1, strcspn(slash + 1, "/"))))
-            return "a symbolic link into .git or a mirror's own files";
-    return NULL;
+    return is_in_ignored(target + len) ? "a symbolic link into .git or a mirror's own files" : NULL;
 }
 
 /* The target is opened without following links, so a link that changes cannot lead outside. */
@@ -190,7 +236,8 @@ static bool read_link(struct walk *walk, struct entry *entry) {
 
 /* `name` is relative to the folder, and its last part is in the directory `fd`. */
 static bool read_entry(struct walk *walk, int fd, const struct entry *parent, const char *name) {
-    struct entry entry = {parent, name, .is_linked = parent->is_linked};
+    struct entry entry = {parent, name, .is_linked = parent->is_linked,
+                          .is_private = parent->is_private};
     if (entry.is_linked && ++walk->linked_count > LINKED_ENTRIES_MAX) {
         cli_error("push: nothing was changed: the symbolic links in %s lead to more than %d files",
                   walk->path, LINKED_ENTRIES_MAX);
@@ -212,7 +259,8 @@ static bool read_directory(struct walk *walk, int fd, const struct entry *direct
     struct dirent **entries = NULL;
     int count = scandirat(fd, ".", &entries, is_wanted, alphasort);
     bool is_read = count >= 0 || fail(walk, name);
-    if (count == 0 && name[0] != '\0' && has_submodules(walk))
+    ask_git(walk, fd, directory);
+    if (count == 0 && name[0] != '\0' && push_has_above(walk->root_path, ".gitmodules"))
         skip(walk, name, empty_submodule);
     for (int i = 0; is_read && i < count; i++) {
         char *child = NULL;
@@ -233,15 +281,20 @@ static int name_order(const void *first, const void *second) {
     return bytes_compare(a->name, b->name);
 }
 
-bool push_files_read(const char *path, struct cli_folder *folder) {
-    struct walk walk = {path, folder, .root = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+bool push_files_read(const char *path, bool includes_private, struct cli_folder *folder) {
+    struct walk walk = {path, folder, includes_private,
+                        .root = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    struct entry root = {.name = ""};
     if (walk.root < 0)
         return fail(&walk, "");
-    bool is_read = realpath(path, walk.root_path)
-                       ? read_directory(&walk, walk.root, &(struct entry){.name = ""})
-                       : fail(&walk, "");
+    bool is_found = realpath(path, walk.root_path) && fstat(walk.root, &root.info) == 0;
+    walk.root_mode = root.info.st_mode;
+    bool is_read = is_found ? read_directory(&walk, walk.root, &root) : fail(&walk, "");
     (void)close(walk.root);
-    advise_on_modes(&walk);
+    is_read = is_read && check_secrets(&walk);
+    if (is_read && walk.has_executable)
+        cli_error("push: hosts get files without the executable bit. Run a script through its "
+                  "interpreter, or add `chmod +x FILE` to the mirror's -check or -exec");
     if (folder->count > 0)
         qsort(folder->items, folder->count, sizeof *folder->items, name_order);
     return is_read;

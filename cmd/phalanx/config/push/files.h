@@ -6,8 +6,11 @@
 
 /* Follows symbolic links that stay inside the directory. `.git` and a mirror's own files are
  * ignored. A special file, an empty submodule or a bad link becomes an item with an omission, and
- * is named on stderr. False: something is unreadable, and a line on stderr says so. */
-MUST_USE bool push_files_read(const char *path, struct cli_folder *folder);
+ * is named on stderr.
+ *
+ * False: a line on stderr says what is unreadable. Without `includes_private`, it also fails for a
+ * file that fewer users may read than the directory, and for one that git ignores. */
+MUST_USE bool push_files_read(const char *path, bool includes_private, struct cli_folder *folder);
 
 /* Whether the item was omitted as an empty directory that may be a git submodule. */
 bool push_is_submodule(const struct cli_folder_item *item);

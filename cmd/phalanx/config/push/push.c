@@ -2,6 +2,7 @@
 #include "phalanx/commands.h"
 #include "phalanx/config/push/deliver.h"
 #include "phalanx/config/push/files.h"
+#include "phalanx/config/push/git.h"
 #include "phalanx/output/output.h"
 
 struct push {
@@ -53,7 +54,8 @@ static bool may_push(const struct push *p) {
 
 static enum cli_exit push(void *context, struct cli_caller *caller) {
     struct push *p = context;
-    if (!push_files_read(p->directory, &p->delivery.source) || !may_push(p))
+    if (!push_files_read(p->directory, p->delivery.flags->includes_private, &p->delivery.source) ||
+        !may_push(p))
         return CLI_EXIT_ERROR;
     enum cli_exit end = push_compare(&p->delivery, caller);
     if (end == CLI_EXIT_OK)
@@ -80,6 +82,7 @@ enum cli_exit cli_run_push(const struct cli_invocation *invocation) {
         return CLI_USAGE("push: give a DIR, and a PREFIX of 1 to %zu bytes", KEY_BYTES_MAX - 1);
     changes->visit_kept = explain_kept;
     changes->context = &p;
+    push_git_forget_repository();
     end = cli_caller_run(invocation->flags, push, &p);
     push_delivery_close(&p.delivery);
     return end;

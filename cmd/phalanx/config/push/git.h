@@ -1,0 +1,22 @@
+/* What `push` learns from git about a directory. */
+#ifndef PHALANX_CLI_PUSH_GIT_H
+#define PHALANX_CLI_PUSH_GIT_H
+
+#include "base/arena.h"
+#include "base/check.h"
+#include "base/failure.h"
+
+/* A git hook's variables name the hook's repository, which need not be that of the directory. Call
+ * this before any thread starts. */
+void push_git_forget_repository(void);
+
+/* Whether the directory, or one above it, has an entry of this name. `path` is absolute. */
+bool push_has_above(const char *path, const char *name);
+
+/* Lists what git ignores in the directory at the absolute `path`: relative names, each followed by
+ * a zero byte; that of a directory ends with a slash. The list is empty outside of a repository,
+ * and if git ignores the directory itself. False: git is missing or has failed. */
+MUST_USE bool push_git_list_ignored(const char *path, struct arena *arena, struct bytes *ret_names,
+                                    struct failure *ret_failure);
+
+#endif
