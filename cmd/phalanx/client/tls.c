@@ -167,6 +167,12 @@ void cli_tls_close(struct rpc_credentials *credentials) {
     rpc_credentials_free(credentials);
 }
 
+void cli_tls_forget_identity(void) {
+    CHECK(root.credentials == NULL);
+    root.first.key[0] = '\0';
+    has_certificate = false;
+}
+
 /* A misspelled variable must not send a password or a token in plaintext. False: it would. */
 static bool check_near_misses(const struct cli_flags *flags) {
     static const char *const prefixes[] = {"PHALANX_TLS",         "PHALANX_CA=",

@@ -23,6 +23,10 @@ MUST_USE bool cli_tls_open(const struct cli_flags *flags, bool uses_cluster_key,
 
 void cli_tls_close(struct rpc_credentials *credentials);
 
+/* The certificate of the cluster key is issued once. Call this before a cluster with another key is
+ * opened, and after all credentials are closed. */
+void cli_tls_forget_identity(void);
+
 /* Whether this process presents a client certificate to servers. */
 bool cli_tls_has_certificate(void);
 

@@ -9,14 +9,14 @@ bool cli_shows_hints(const struct cli_flags *flags) {
 }
 
 /* Within single quotes, fish reads a backslash as an escape, and other shells do not. */
-static bool is_plain_argument(struct bytes key) {
+bool cli_is_plain_argument(struct bytes key) {
     return key.len == 0 ||
            (key.data[0] != '-' && cli_is_printable(key) && memchr(key.data, '\\', key.len) == NULL);
 }
 
 void cli_print_key_command(FILE *out, const char *command, struct bytes key) {
     (void)fprintf(out, "phalanx %s", command);
-    if (is_plain_argument(key)) {
+    if (cli_is_plain_argument(key)) {
         cli_print_shell_word(out, key);
         return;
     }

@@ -10,6 +10,9 @@
 /* Whether a person reads the messages, so that a hint helps and disturbs no script. */
 bool cli_shows_hints(const struct cli_flags *flags);
 
+/* Whether a key can be typed as an argument, in the quotes of cli_print_shell_word(). */
+bool cli_is_plain_argument(struct bytes key);
+
 /* Prints `phalanx COMMAND KEY`, with -hex if the key cannot be typed as an argument. */
 void cli_print_key_command(FILE *out, const char *command, struct bytes key);
 

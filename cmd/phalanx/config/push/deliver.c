@@ -1,5 +1,6 @@
 #include "phalanx/config/push/deliver.h"
 
+#include "base/prefix.h"
 #include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/diff.h"
@@ -112,12 +113,43 @@ static void print_undo(const struct push_delivery *d, const struct cli_place *pl
     cli_print_connection_flags(stderr, d->flags);
 }
 
+/* Whether the target has only the moved keys, and each of them is new. As an argument, a single
+ * key would stand for the folder of its name, if there is one. */
+static bool can_move_back(const struct cli_changes *c) {
+    for (size_t i = 0; i < c->count; i++)
+        if (push_overwrites(&c->writes[i]))
+            return false;
+    return c->kept_count == 0 && !c->target.is_key &&
+           cli_is_plain_argument(cli_place_path(&c->target)) &&
+           cli_is_plain_argument(cli_place_path(&c->source->place));
+}
+
+/* `undo` takes a prefix, so one command can cover both places. */
+static void print_undo_of_move(const struct push_delivery *d) {
+    const struct cli_place *source = &d->source.place, *target = &d->changes.target;
+    const struct bytes from = cli_place_path(source), to = cli_place_path(target);
+    if (has_prefix(from, to) || has_prefix(to, from)) {
+        print_undo(d, from.len < to.len ? source : target);
+    } else if (can_move_back(&d->changes)) {
+        cli_print_key_command(stderr, "mv", to);
+        cli_print_shell_word(stderr, from);
+        cli_print_connection_flags(stderr, d->flags);
+    } else {
+        print_undo(d, source);
+        (void)fputs(" && ", stderr);
+        print_undo(d, target);
+    }
+}
+
 static void suggest_undo(const struct push_delivery *d) {
     if (!cli_shows_hints(d->flags) || d->changes.first_revision == 0)
         return;
     (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
     (void)fputs("to undo: ", stderr);
-    print_undo(d, &d->changes.target);
+    if (d->changes.is_move)
+        print_undo_of_move(d);
+    else
+        print_undo(d, &d->changes.target);
     (void)fputc('\n', stderr);
 }
 

@@ -18,6 +18,10 @@ enum cli_exit push_delivery_init(struct push_delivery *delivery, const char *com
                                  const struct cli_flags *flags);
 void push_delivery_close(struct push_delivery *delivery);
 
+static inline bool push_overwrites(const struct cli_write *write) {
+    return !write->is_delete && write->mod_revision != 0;
+}
+
 /* Each step explains its failure on stderr. The first one writes nothing. */
 enum cli_exit push_compare(struct push_delivery *delivery, struct cli_caller *caller);
 enum cli_exit push_commit(struct push_delivery *delivery, struct cli_caller *caller);
