@@ -30,7 +30,7 @@ enum status kv_machine_read_rules(struct kv_machine *m, struct read_rules *ret_r
     struct kv_setting setting;
     enum status status = kv_machine_setting(m, bytes_of_text(READ_RULES_SETTING), &setting);
     if (status == STATUS_NOT_FOUND) {
-        *ret_rules = read_rules_default();
+        *ret_rules = read_rules_near(); /* what a change starts from: see read_rules.h */
         *ret_index = 0;
         return STATUS_OK;
     }

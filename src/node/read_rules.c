@@ -7,15 +7,28 @@
 
 #define FORMAT_VERSION 1
 
-static const char *const modes[] = {
-    [READ_LEADER] = "leader", [READ_NEAR] = "near", [READ_EVERYWHERE] = "everywhere"};
+static const char *const modes[] = {[READ_LEADER] = "leader",
+                                    [READ_NEAR] = "near",
+                                    [READ_EVERYWHERE] = "everywhere",
+                                    [READ_QUORUM] = "quorum"};
 
 struct read_rules read_rules_default(void) {
+    return (struct read_rules){.count = 1, .rules = {{.mode = READ_QUORUM}}};
+}
+
+struct read_rules read_rules_near(void) {
     return (struct read_rules){.count = 1, .rules = {{.mode = READ_NEAR}}};
 }
 
 struct read_rules read_rules_strict(void) {
     return (struct read_rules){.count = 1, .rules = {{.mode = READ_LEADER}}};
+}
+
+uint32_t read_rules_leased(const struct read_rules *rules) {
+    uint32_t sets = 0;
+    for (size_t i = 0; i < rules->count; i++)
+        sets |= (uint32_t)(rules->rules[i].mode != READ_QUORUM) << i;
+    return sets;
 }
 
 bool read_rule_set_mode(struct read_rule *rule, struct bytes text) {
@@ -64,7 +77,7 @@ bool read_rules_remove(struct read_rules *rules, struct bytes prefix) {
     if (!rule)
         return false;
     if (rule == &rules->rules[0]) {
-        *rule = read_rules_default().rules[0];
+        *rule = read_rules_near().rules[0];
         return true;
     }
     rules->count--;
@@ -81,14 +94,16 @@ const char *read_rule_check(struct bytes prefix, struct bytes mode) {
     if (prefix.len > READ_PREFIX_BYTES_MAX)
         return "prefix: at most 64 bytes";
     if (mode.len > 0 && !read_rule_set_mode(&rule, mode))
-        return "mode: must be leader, near, everywhere, or comma-separated regions and node names, "
-               "at most 255 bytes";
+        return "mode: must be leader, near, everywhere, quorum, or comma-separated regions "
+               "and node names, at most 255 bytes";
     return NULL;
 }
 
 size_t read_rule_write(struct bytes prefix, struct bytes mode,
                        uint8_t ret_data[static READ_RULE_BYTES_MAX]) {
     struct wire_writer w = wire_writer_of(ret_data, READ_RULE_BYTES_MAX);
+    if (prefix.len == 0 && mode.len == 0)
+        mode = bytes_of_text(modes[READ_QUORUM]);
     wire_put_u8(&w, FORMAT_VERSION);
     wire_put_bytes(&w, prefix);
     wire_put_bytes(&w, mode);

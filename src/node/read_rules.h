@@ -1,13 +1,19 @@
 /* Where linearizable reads are answered, by the prefix of their keys. The rules are a setting of
  * the whole cluster (KV_SETTING).
  *
- *     near         by the leader, and by members that a write waits for in any case: the default
+ *     quorum       by no member on its own: a quorum confirms each read. The default, and the only
+ *                  mode that uses no lease and so trusts no clock
  *     leader       by the leader alone
+ *     near         by the leader, and by members that a write waits for in any case
  *     everywhere   by every member: a write then waits for the farthest one
  *     lhr,fra      by the members in these regions, or with these names
  *
  * The rules divide the keys into sets: a key belongs to the rule with the longest prefix that it
- * begins with. */
+ * begins with.
+ *
+ * Log entries must do the same in every version. So a change that finds no stored rules, or that
+ * removes the rule without a prefix, leaves `near` there, which was the default of 2.x. A leader
+ * proposes neither: it stores the default first, and sets `quorum` instead of removing that rule. */
 #ifndef PHALANX_READ_RULES_H
 #define PHALANX_READ_RULES_H
 
@@ -22,7 +28,7 @@
 #define READ_RULES_MAX ((size_t)16)
 #define READ_PREFIX_BYTES_MAX ((size_t)64)
 
-enum read_mode { READ_LEADER, READ_NEAR, READ_EVERYWHERE, READ_PLACES };
+enum read_mode { READ_LEADER, READ_NEAR, READ_EVERYWHERE, READ_QUORUM, READ_PLACES };
 
 struct read_rule {
     uint8_t prefix[READ_PREFIX_BYTES_MAX];
@@ -47,11 +53,15 @@ struct read_rules read_rules_default(void);
 MUST_USE bool read_rule_set_mode(struct read_rule *rule, struct bytes text);
 const char *read_rule_mode_text(const struct read_rule *rule); /* borrowed from the rule */
 
-/* The leader alone answers all reads. */
+/* What a change starts from if no rules are stored, and if the stored ones cannot be read. */
+struct read_rules read_rules_near(void);
 struct read_rules read_rules_strict(void);
 
-/* Add or change the rule for a prefix, or remove it. The rule without a prefix then is the default
- * again. False: there are too many rules, or the prefix is too long. */
+/* The rules whose keys may be read under a lease, as bits: bit i is rules[i]. */
+uint32_t read_rules_leased(const struct read_rules *rules);
+
+/* Add or change the rule for a prefix, or remove it. The rule without a prefix then is `near`.
+ * False: there are too many rules, or the prefix is too long. */
 MUST_USE bool read_rules_put(struct read_rules *rules, const struct read_rule *rule);
 bool read_rules_remove(struct read_rules *rules, struct bytes prefix); /* false: there is none */
 

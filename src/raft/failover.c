@@ -62,7 +62,7 @@ void raft__rival_seen(struct raft *r, raft_id rival) {
 bool raft__is_unanswered(const struct raft *r) {
     uint64_t heard_at_ms = raft__quorum_heard_ms(r);
     return r->now_ms > heard_at_ms + raft__lease_ms(r->election_timeout_ms) &&
-           r->rounds_sent_ms[r->round % ROUNDS_MAX] > heard_at_ms;
+           r->full_round_at_ms > heard_at_ms;
 }
 
 /* The leader's lease counts from when it first sent a round, and from no other message. */

@@ -286,8 +286,7 @@ void raft__recv_lease(struct raft *r, const struct raft_message *m) {
         call_back(r, m->from);
         return;
     }
-    if (r->now_ms >=
-        r->rounds_sent_ms[r->round % ROUNDS_MAX] + r->election_timeout_ms / ROUND_SHARE)
+    if (r->now_ms >= r->full_round_at_ms + r->election_timeout_ms / ROUND_SHARE)
         r->wants_round = true;
     raft_sets sets = sets_for(r, m->from);
     uint64_t lease_ms = grant_ms(r);

@@ -32,6 +32,18 @@ struct raft_stall {
     unsigned loss_count;    /* checks that the peer refused since then */
 };
 
+/* How promptly a peer answers heartbeat rounds (nearest.c). One round at a time is timed. */
+struct raft_trip {
+    uint64_t sent_round; /* the newest that it was sent */
+    uint64_t sent_at_ms;
+    uint64_t timed_round; /* 0: it has answered all */
+    uint64_t timed_at_ms; /* when that round was sent to it */
+    uint64_t last_ms;
+    uint64_t usual_ms;
+    bool is_measured; /* these two are known */
+    bool is_late;     /* with its response to `timed_round` */
+};
+
 struct raft_progress {
     raft_id id;
     enum raft_progress_state state;
@@ -46,6 +58,7 @@ struct raft_progress {
     bool is_inherited;            /* it was a member when this leader was elected */
     bool is_lost;                 /* the connection broke, and the leader heard nothing since */
     bool is_checked;              /* a check follows the appends in flight */
+    struct raft_trip trip;
     struct raft_stall stall;
     struct raft_catch_up catch_up;
     /* A ring, oldest first; a probe is the only one. */

@@ -226,8 +226,7 @@ static void make_ready(struct raft *r) {
 
 void raft_ready(struct raft *r, uint64_t now_ms, struct raft_ready *ret_ready) {
     CHECK(now_ms >= r->now_ms);
-    if (!PLANTED(old_clock))
-        r->now_ms = now_ms;
+    r->now_ms = now_ms;
     make_ready(r);
     *ret_ready = r->ready;
 }

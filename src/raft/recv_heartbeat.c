@@ -48,6 +48,7 @@ enum status raft__recv_heartbeat_answer(struct raft *r, const struct raft_messag
         raft__stall_watch(r, peer);
     if (round <= peer->acked_round)
         return STATUS_STALE; /* a late answer to an older round proves nothing new */
+    raft__trip_answered(&peer->trip, round, r->now_ms);
     if (PLANTED(any_round_counts))
         round = r->round;
     take_round(r, peer, round);

@@ -31,24 +31,33 @@ struct raft_progress *raft__peer(const struct raft *r, raft_id id) {
 
 /* ---- Heartbeats ------------------------------------------------------------------------------ */
 
+void raft__round_begin(struct raft *r) {
+    CHECK(r->status.role == RAFT_LEADER);
+    r->round++;
+    r->rounds_sent_ms[r->round % ROUNDS_MAX] = r->now_ms;
+    raft__reads_round_sent(r);
+}
+
+void raft__heartbeat_send(struct raft *r, struct raft_progress *peer) {
+    struct raft_message m = raft__message(r, RAFT_HEARTBEAT, peer->id);
+    raft_index commit = r->status.commit_index;
+    m.heartbeat.round = r->round;
+    bool may_name = commit < peer->match_index || PLANTED(commit_unmatched);
+    m.heartbeat.commit_index = may_name ? commit : peer->match_index;
+    m.heartbeat.offers_lease = raft__offers_lease(r, peer->id);
+    raft__trip_sent(&peer->trip, r->round, r->now_ms);
+    raft__send(r, &m);
+}
+
 void raft__round_send(struct raft *r) {
     CHECK(r->status.role == RAFT_LEADER);
     r->wants_round = false;
     if (!raft__is_unanswered(r)) {
-        r->round++;
-        r->rounds_sent_ms[r->round % ROUNDS_MAX] = r->now_ms;
-        raft__reads_round_sent(r);
+        raft__round_begin(r);
+        r->full_round_at_ms = r->now_ms;
     }
-    for (size_t i = 0; i < r->peer_count; i++) {
-        const struct raft_progress *peer = &r->peers[i];
-        struct raft_message m = raft__message(r, RAFT_HEARTBEAT, peer->id);
-        raft_index commit = r->status.commit_index;
-        m.heartbeat.round = r->round;
-        bool may_name = commit < peer->match_index || PLANTED(commit_unmatched);
-        m.heartbeat.commit_index = may_name ? commit : peer->match_index;
-        m.heartbeat.offers_lease = raft__offers_lease(r, peer->id);
-        raft__send(r, &m);
-    }
+    for (size_t i = 0; i < r->peer_count; i++)
+        raft__heartbeat_send(r, &r->peers[i]);
     raft__grants_round_sent(r);
     raft__reads_round_answered(r); /* a sole voter is a quorum by itself */
 }

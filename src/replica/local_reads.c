@@ -19,6 +19,7 @@ void local_reads_divide(struct local_reads *reads, const struct read_rules *rule
                         uint64_t division, raft_index last) {
     reads->rules = *rules;
     reads->division = division;
+    reads->leased_sets = read_rules_leased(rules);
     reads->unknown_index = last;
 }
 
@@ -164,7 +165,7 @@ raft_index local_reads_after_revocations(const struct local_reads *reads,
 
 /* Who is near, too, depends on where the leader is. */
 static bool is_by_leader(const struct read_rule *rule) {
-    return rule->mode == READ_LEADER || rule->mode == READ_NEAR;
+    return rule->mode == READ_QUORUM || rule->mode == READ_LEADER || rule->mode == READ_NEAR;
 }
 
 static void look_for_leader(void *context, const struct kv_span *span) {
@@ -198,6 +199,17 @@ static void add_sets(void *context, const struct kv_span *span) {
 raft_sets local_reads_unchanged(const struct local_reads *reads, const struct kv_request *command) {
     struct changed changed = {.reads = reads};
     return kv_request_spans(command, add_sets, &changed) ? RAFT_SETS_ALL & ~changed.sets : 0;
+}
+
+bool local_reads_may_use_lease(const struct local_reads *reads, const struct kv_request *request) {
+    struct changed named = {.reads = reads};
+    if (PLANTED(lease_without_rule))
+        return true;
+    if (reads->leased_sets == 0)
+        return false;
+    if (request->wants_ttl || !kv_request_spans(request, add_sets, &named) || named.sets == 0)
+        named.sets = ((raft_sets)1 << reads->rules.count) - 1;
+    return (named.sets & ~reads->leased_sets) == 0;
 }
 
 bool local_reads_have_rule(const struct local_reads *reads, const struct kv_request *request) {

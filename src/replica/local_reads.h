@@ -15,6 +15,7 @@
 struct local_reads {
     struct read_rules rules; /* as applied here */
     uint64_t division;       /* the index of the entry that set them; 0: never set */
+    raft_sets leased_sets;   /* those that the rules allow to be read under a lease */
     /* The last entries in this node's log that change */
     raft_index unknown_index;                        /* nobody knows what, */
     raft_index set_index[READ_RULES_MAX];            /* some key of a set, */
@@ -48,6 +49,10 @@ raft_index local_reads_after_revocations(const struct local_reads *reads,
 /* Like local_reads_allow(), for the store's revision: every write changes it. */
 MUST_USE bool local_reads_allow_revision(const struct local_reads *reads, raft_sets sets,
                                          raft_index *ret_index);
+
+/* Whether the rules allow the leader's lease to confirm this read. A read that is not about certain
+ * keys, such as a keepalive, needs that permission for all keys. */
+bool local_reads_may_use_lease(const struct local_reads *reads, const struct kv_request *request);
 
 /* Whether the request names keys, and an operator has set a rule for each of them. */
 bool local_reads_have_rule(const struct local_reads *reads, const struct kv_request *request);

@@ -1,5 +1,6 @@
 /* Read leases: the Raft engine knows sets of keys, and the replica which keys are in which. */
 #include "replica/internal.h"
+#include "replica/writes.h"
 
 /* A leader of a later version may grant read leases by rules that this member cannot read. It would
  * take some keys for others, so it uses none: no entry has the index KV_RULES_UNKNOWN. */
@@ -7,6 +8,8 @@ void replica__rules_load(struct replica *r) {
     struct read_rules rules;
     raft_index division;
     enum status status = kv_machine_read_rules(r->machine, &rules, &division);
+    if (status == STATUS_OK && (division == 0 || division == KV_RULES_UNKNOWN))
+        rules = read_rules_default();
     if (status != STATUS_OK)
         r->ports->fail(r->ports->context, status, kv_machine_meta(r->machine)->applied_index);
     else if (division != r->local_reads.division)
@@ -35,7 +38,8 @@ static bool needs_newest_revision(const struct replica *r, const struct kv_reque
 static bool is_allowed(const struct replica *r, const struct kv_request *request,
                        raft_index *ret_index) {
     const struct local_reads *reads = &r->local_reads;
-    raft_sets sets = raft_readable(r->raft, reads->division, r->now_ms);
+    /* A leader of 2.10 also grants leases for keys without a rule. */
+    raft_sets sets = raft_readable(r->raft, reads->division, r->now_ms) & reads->leased_sets;
     raft_index index;
     if (!local_reads_allow(reads, request, sets, &index))
         return false;
@@ -85,11 +89,27 @@ bool replica__reads_locally(const struct replica *r, const struct kv_request *re
     return true;
 }
 
+/* Whether this leader has applied every setting in its log. */
+static bool are_rules_settled(const struct replica *r) {
+    return r->ready_term == raft_status(r->raft)->term &&
+           kv_machine_meta(r->machine)->applied_index >= r->setting_index;
+}
+
+/* Without stored rules, the change would also put all other keys under a lease (read_rules.h). */
+bool replica__rule_change_waits(struct replica *r, const struct kv_request *command) {
+    if (command->operation != KV_SETTING || r->local_reads.division != 0 ||
+        !bytes_equal(command->key, bytes_of_text(READ_RULE_SETTING)))
+        return false;
+    uint8_t value[READ_RULES_BYTES_MAX];
+    size_t len = read_rules_write(&r->local_reads.rules, value);
+    if (are_rules_settled(r)) /* if this fails, the next run tries again */
+        (void)replica_keep_setting(r, bytes_of_text(READ_RULES_SETTING), bytes_of(value, len));
+    return true;
+}
+
 /* Before a setting is applied, nobody knows by which rules later entries will be read. */
 raft_sets replica__unchanged_sets(const struct replica *r, const struct kv_request *command) {
-    bool is_settled = r->ready_term == raft_status(r->raft)->term &&
-                      kv_machine_meta(r->machine)->applied_index >= r->setting_index;
-    if (r->local_reads.rules.count < 2 || (!is_settled && !PLANTED(early_rules)))
+    if (r->local_reads.rules.count < 2 || (!are_rules_settled(r) && !PLANTED(early_rules)))
         return 0;
     return local_reads_unchanged(&r->local_reads, command);
 }

@@ -30,7 +30,7 @@ ENDING_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM)
 
 def change_readers(chance, group):
     """On clusters of our own: who answers linearizable reads changes while clients read."""
-    request = cluster.SetReadRuleRequest(mode=chance.choice(["leader", "near", "everywhere"]))
+    request = cluster.SetReadRuleRequest(mode=chance.choice(["quorum", "leader", "near", "everywhere"]))
     node = chance.choice(list(group))
     insist(lambda: node.client().call("phalanx.v1.ClusterService/SetReadRule", request,
                                       cluster.SetReadRuleResponse, timeout=10))

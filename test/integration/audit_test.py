@@ -125,7 +125,7 @@ def every_member_logs_what_it_applies_and_who_joins(story):
     leader = cluster.leader()
     called, stopped = cluster.others(leader)
     sh = Shell(called.address)
-    for step in ("put k v", "compact 2", "reads set p/ everywhere", "user add root:a", "user grant root root",
+    for step in ("put k v", "compact 2", "reads set p/ quorum", "user add root:a", "user grant root root",
                  "auth enable", "auth disable -user root:a"):
         sh.ok(*step.split(), "-timeout", "60s")
     for node in cluster:

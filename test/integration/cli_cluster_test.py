@@ -296,20 +296,24 @@ def says_who_answers_reads(story):
     def rules():
         return {rule["prefix"]: rule for rule in sh.json("reads", *PATIENCE)["rules"]}
 
-    def one_reads():
-        first = rules().get("")
-        return first and first["mode"] == "near" and len(first["readers"]) == 1
-
-    wait_until(one_reads, 20, "that in one data centre nobody is near")
-    # Right after each other, and none undoes another.
-    expect(sh.ok("reads", "set", "leader", *PATIENCE) == b"all other keys: leader\n")
-    expect(sh.ok("reads", "set", "config/", "everywhere", *PATIENCE) == b"config/: everywhere\n")
-    sh.ok("reads", "set", "flags/", names[0], *PATIENCE)
-    expect(b"no member has the name or region lhr" in sh("reads", "set", "lhr", *PATIENCE)[2])
-
     def has(modes):
         return lambda: {prefix: rule["mode"] for prefix, rule in rules().items()} == modes
 
+    def lease(*words):
+        status, out, said = sh("reads", "set", *words, *PATIENCE)
+        expect(status == 0 and b"assume that no member's clock stands still" in said, status, said)
+        return out
+
+    wait_until(has({"": "quorum"}), 20, "the default")
+    expect(rules()[""]["readers"] == [])
+    expect(lease("config/", "everywhere") == b"config/: everywhere\n")
+    wait_until(has({"": "quorum", "config/": "everywhere"}), 20, "that a rule covers only its own keys")
+    lease("near")
+    wait_until(lambda: len(rules()[""]["readers"]) == 1, 20, "that in one data centre nobody is near")
+    # Right after each other, and none undoes another.
+    expect(lease("leader") == b"all other keys: leader\n")
+    lease("flags/", names[0])
+    expect(b"no member has the name or region lhr" in sh("reads", "set", "lhr", *PATIENCE)[2])
     wait_until(has({"": "leader", "config/": "everywhere", "flags/": names[0]}), 20, "that all rules are known")
     wait_until(lambda: len(rules()["config/"]["readers"]) == 3, 20, "that all may read")
     shown = (r"PREFIX +MODE +READ LOCALLY IN +A WRITE WAITS FOR\n"
@@ -327,6 +331,9 @@ def says_who_answers_reads(story):
     status, _, said = sh("reads", "remove", "config/", *PATIENCE)
     expect(status == 6 and b"there is no rule for this prefix" in said, status, said)
     wait_until(has({"": "leader", "flags/": names[0]}), 20, "that the rule is gone")
+    sh.ok("reads", "remove", "", *PATIENCE)
+    sh.ok("reads", "set", "flags/", "quorum", *PATIENCE)
+    wait_until(has({"": "quorum", "flags/": "quorum"}), 20, "that no key is under a lease")
 
 
 # ---- Requests -----------------------------------------------------------------------------------

@@ -67,6 +67,7 @@ def reads(story):
     mesh.pin("lhr")
     far, london = mesh[machine("jnb")], mesh.leader().client()
     story.say(f"without a read lease, RTT {round_trip('jnb', 'lhr')} ms:", describe_reads(far, "a"))
+    configure(story, mesh, "reads", "set", "near")
     configure(story, mesh, "reads", "set", "config/", "everywhere")
     wait_until(lambda: "fra lhr ord" in configure(story, mesh, "reads"), 120, "that some are near")
     story.say("with a read lease:", describe_reads(far, "config/a"))

@@ -67,6 +67,8 @@ static const struct plant plants[] = {
     {"repeat_revision", "a restart forgets the last revision"},
     {"keep_checkpoint", "a renewal leaves the checkpoint of its lease in place"},
     {"answer_covers_later", "a read index also confirms requests that were sent later"},
+    {"asker_is_quorum", "the leader and the member that asks count as a quorum of any cluster"},
+    {"lease_without_rule", "the leader's lease confirms reads of keys without a read rule"},
     {"keep_lease_times", "a leader that is elected again counts leases from before"},
     {"renew_alone", "a leader renews leases without asking whether it still leads"},
     {"renewal_goes_back", "a forwarded renewal shows a lower revision than its node has"},

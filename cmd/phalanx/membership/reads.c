@@ -90,6 +90,7 @@ static void fill_places(struct row *row, const struct node_report *report,
         text_put(&w, i > 0 ? " " : "");
         text_put(&w, places[i]);
     }
+    text_put(&w, count == 0 ? "-" : "");
     row->places[w.len] = '\0';
 }
 
@@ -170,12 +171,20 @@ static enum cli_exit check_places(const struct order *order, struct cli_caller *
     return end == CLI_EXIT_OK ? cli_places_check(command, order->mode, &report) : end;
 }
 
+static bool uses_leases(const struct order *order) {
+    struct read_rule rule;
+    return read_rule_set_mode(&rule, bytes_of_text(order->mode)) && rule.mode != READ_QUORUM;
+}
+
 static enum cli_exit give(void *context, struct cli_caller *caller) {
     struct order *order = context;
     const struct cli_flags *flags = order->invocation->flags;
     enum cli_exit end = check_places(order, caller);
     if (end == CLI_EXIT_OK)
         end = cli_caller_change(caller, order->invocation->command->name, attempt_rule, order);
+    if (end == CLI_EXIT_OK && uses_leases(order))
+        cli_error("note: reads of these keys now use leases, which assume that no member's clock "
+                  "stands still. A suspended VM can return an old value");
     if (end != CLI_EXIT_OK || flags->is_json)
         return end;
     if (order->prefix.len > 0)

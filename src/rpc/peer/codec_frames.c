@@ -168,6 +168,7 @@ static void map_heartbeat_answer(struct rpc__map *m, phalanx_v1_HeartbeatAnswer 
 static void map_read(struct rpc__map *m, phalanx_v1_ReadIndex *message, struct raft_message *raft) {
     RPC__MAP(ReadIndex, token, raft->read.token);
     RPC__MAP_NUMBER(ReadIndex, index, raft->read.index);
+    RPC__MAP(ReadIndex, may_use_lease, raft->read.may_use_lease);
 }
 
 static void map_lease(struct rpc__map *m, phalanx_v1_ReadLease *message,

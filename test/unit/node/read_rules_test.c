@@ -114,15 +114,25 @@ static const char *change(struct read_rules *rules, const char *prefix, const ch
     return read_rules_change(rules, bytes_of(data, len));
 }
 
-static void without_rules_who_is_near_answers(void **state) {
+static void without_a_rule_no_key_is_leased(void **state) {
     (void)state;
     struct read_rules rules = read_rules_default();
-    assert_string_equal(read_rule_mode_text(&rules.rules[0]), "near");
+    assert_int_equal(read_rules_leased(&rules), 0);
     assert_null(change(&rules, "", "leader"));
     assert_string_equal(read_rule_mode_text(&rules.rules[0]), "leader");
+    assert_int_equal(read_rules_leased(&rules), 1);
     assert_null(change(&rules, "", ""));
-    assert_string_equal(read_rule_mode_text(&rules.rules[0]), "near");
+    assert_string_equal(read_rule_mode_text(&rules.rules[0]), "quorum");
     assert_int_equal(rules.count, 1);
+}
+
+/* Such an entry may be in a log or a backup. */
+static void a_removal_that_2_10_proposed_leaves_near(void **state) {
+    (void)state;
+    static const uint8_t removal[] = {1, 0, 0};
+    struct read_rules rules = read_rules_default();
+    assert_null(read_rules_change(&rules, bytes_of(removal, sizeof removal)));
+    assert_string_equal(read_rule_mode_text(&rules.rules[0]), "near");
 }
 
 static void operators_change_one_rule_at_a_time(void **state) {
@@ -165,7 +175,8 @@ int main(void) {
         cmocka_unit_test(the_setting_holds_them_all),
         cmocka_unit_test(what_cannot_be_read_is_refused),
         cmocka_unit_test(there_is_room_for_so_many),
-        cmocka_unit_test(without_rules_who_is_near_answers),
+        cmocka_unit_test(without_a_rule_no_key_is_leased),
+        cmocka_unit_test(a_removal_that_2_10_proposed_leaves_near),
         cmocka_unit_test(operators_change_one_rule_at_a_time),
         cmocka_unit_test(a_refusal_names_the_limit),
     };

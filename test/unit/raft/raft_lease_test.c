@@ -45,11 +45,9 @@ static void ends_while_the_process_is_paused_between_an_event_and_its_turn(void 
     solo_start_as_leader(&s, 3);
     solo_elapse(&s, SOLO_HEARTBEAT_MS);
     answer(&s, 2, SOLO_TIMEOUT_MS);
-    struct raft_event read = {.kind = RAFT_EVENT_READ, .read_token = 1};
-    assert_int_equal(solo_step_only(&s, read), STATUS_OK);
+    assert_true(has_lease(&s));
     s.now_ms += LEASE_MS;
-    solo_take(&s);
-    assert_int_equal(s.read_count, 0);
+    assert_false(has_lease(&s));
     solo_stop(&s);
 }
 

@@ -61,11 +61,10 @@ static void receive_put(struct world *w, const char *key, raft_index commit) {
     receive(w, &put, commit);
 }
 
-/* Follows node 8, and knows a rule for keys that begin with CONFIG. */
-static struct world *given_a_member(void) {
+/* Follows node 8, and knows these rules and one for keys that begin with CONFIG. */
+static struct world *given_a_member_under(struct read_rules rules) {
     static uint8_t value[READ_RULES_BYTES_MAX];
     struct world *w = world_with_peers(3);
-    struct read_rules rules = read_rules_default();
     struct read_rule rule = {.prefix_len = strlen(CONFIG), .mode = READ_EVERYWHERE};
     memcpy(rule.prefix, CONFIG, rule.prefix_len);
     assert_true(read_rules_put(&rules, &rule));
@@ -76,6 +75,10 @@ static struct world *given_a_member(void) {
     receive(w, &set, 1);
     receive_put(w, CONFIG "a", 2);
     return w;
+}
+
+static struct world *given_a_member(void) {
+    return given_a_member_under(read_rules_near());
 }
 
 static bool answers(struct world *w, const struct kv_request *request) {
@@ -217,7 +220,7 @@ static void a_key_that_is_being_attached_waits_for_the_revocation(void **state) 
     world_free(w);
 }
 
-static void without_a_rule_the_header_revision_is_linearizable(void **state) {
+static void under_near_for_all_the_header_revision_is_linearizable(void **state) {
     (void)state;
     struct world *w = given_a_member();
     get_lease(w, RAFT_SETS_ALL);
@@ -302,6 +305,30 @@ static void asks_for_an_old_revision(void **state) {
     world_free(w);
 }
 
+/* As from a leader of 2.10. */
+static void uses_no_lease_for_keys_without_a_rule(void **state) {
+    (void)state;
+    struct world *w = given_a_member_under(read_rules_default());
+    get_lease(w, RAFT_SETS_ALL);
+    assert_true(answers_get(w, CONFIG "a"));
+    assert_false(answers_get(w, "other"));
+    world_free(w);
+}
+
+static void one_read_without_a_rule_makes_the_shared_request_need_a_quorum(void **state) {
+    (void)state;
+    struct world *w = given_a_member_under(read_rules_default());
+    world_answer_read(w, 2); /* the request of its start */
+    assert_false(answers_get(w, CONFIG "a"));
+    assert_true(world_sent(w, RAFT_READ, 8)->read.may_use_lease);
+    world_answer_read(w, 2);
+    (void)world_get(w, CONFIG "a");
+    (void)world_get(w, "other");
+    assert_false(answers_get(w, CONFIG "a"));
+    assert_false(world_sent(w, RAFT_READ, 8)->read.may_use_lease);
+    world_free(w);
+}
+
 /* ---- The leader ------------------------------------------------------------------------------ */
 
 static void set_rules(struct world *w, const char *prefix) {
@@ -329,6 +356,69 @@ static void entries_are_sorted_by_the_rules_that_all_members_have(void **state) 
     assert_int_equal(replica__unchanged_sets(w->replica, &put), 0); /* until they are applied */
     world_agree(w, 0);
     assert_int_equal(replica__unchanged_sets(w->replica, &put), RAFT_SETS_ALL & ~1U);
+    world_free(w);
+}
+
+static const struct world_client *change_rule(struct world *w, const char *prefix, const char *mode,
+                                              uint8_t value[static READ_RULE_BYTES_MAX]) {
+    struct kv_request set = {.operation = KV_SETTING, .key = bytes_of_text(READ_RULE_SETTING)};
+    set.value = bytes_of(value, read_rule_write(bytes_of_text(prefix), bytes_of_text(mode), value));
+    return world_ask(w, &set, 5000);
+}
+
+/* Which of these a leader with a lease answers without its peers: a get and a range under CONFIG, a
+ * get and a range beyond it, a keepalive, a TTL query, and the list of leases. */
+static void expect_leased(struct world *w, const char *expected) {
+    const struct kv_request renew = {.operation = KV_LEASE_RENEW, .lease = 5};
+    const struct kv_request ttl = {.operation = KV_LEASE_READ, .lease = 5};
+    const struct kv_request list = {.operation = KV_LEASE_LIST};
+    world_elapse_with(w, 100, 0);
+    assert_true(raft_has_lease(w->replica->raft, w->now_ms));
+    const bool is_leased[] = {answers_get(w, CONFIG "a"), answers_range(w, CONFIG, "config0"),
+                              answers_get(w, "other"),    answers_range(w, CONFIG, "z"),
+                              answers(w, &renew),         answers(w, &ttl),
+                              answers(w, &list)};
+    char found[sizeof is_leased + 1] = "";
+    for (size_t i = 0; i < sizeof is_leased; i++)
+        found[i] = is_leased[i] ? 'y' : '-';
+    assert_string_equal(found, expected);
+    world_agree(w, 0);
+    for (size_t i = 0; i < w->client_count; i++)
+        assert_true(w->clients[i].is_answered);
+}
+
+static void the_leader_uses_its_lease_only_under_a_rule(void **state) {
+    (void)state;
+    uint8_t value[READ_RULE_BYTES_MAX];
+    struct world *w = world_with_peers(3);
+    world_lead(w);
+    expect_leased(w, "-------");
+    (void)change_rule(w, CONFIG, "leader", value);
+    world_agree(w, 0);
+    expect_leased(w, "yy-----");
+    (void)change_rule(w, "", "near", value);
+    world_agree(w, 0);
+    expect_leased(w, "yyyyyyy");
+    (void)change_rule(w, CONFIG, "quorum", value);
+    world_agree(w, 0);
+    expect_leased(w, "--y----");
+    (void)change_rule(w, "", "", value);
+    world_agree(w, 0);
+    expect_leased(w, "-------");
+    world_free(w);
+}
+
+static void the_first_two_rules_at_once_both_count(void **state) {
+    (void)state;
+    uint8_t values[2][READ_RULE_BYTES_MAX];
+    uint64_t division;
+    struct world *w = world_with_peers(3);
+    world_lead(w);
+    const struct world_client *first = change_rule(w, "a/", "near", values[0]);
+    const struct world_client *second = change_rule(w, "b/", "near", values[1]);
+    world_agree(w, 0);
+    assert_true(first->is_answered && second->is_answered);
+    assert_int_equal(read_rules_leased(replica_read_rules(w->replica, &division)), 1 << 1 | 1 << 2);
     world_free(w);
 }
 
@@ -373,7 +463,11 @@ int main(void) {
         cmocka_unit_test(entries_are_sorted_by_the_rules_that_all_members_have),
         cmocka_unit_test(a_revocation_delays_only_reads_of_its_keys),
         cmocka_unit_test(a_key_that_is_being_attached_waits_for_the_revocation),
-        cmocka_unit_test(without_a_rule_the_header_revision_is_linearizable),
+        cmocka_unit_test(under_near_for_all_the_header_revision_is_linearizable),
+        cmocka_unit_test(uses_no_lease_for_keys_without_a_rule),
+        cmocka_unit_test(one_read_without_a_rule_makes_the_shared_request_need_a_quorum),
+        cmocka_unit_test(the_leader_uses_its_lease_only_under_a_rule),
+        cmocka_unit_test(the_first_two_rules_at_once_both_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -111,6 +111,9 @@ static void carries_reads_and_transfers(void **state) {
     struct raft_message read = message_of(RAFT_READ);
     read.read.token = 12;
     assert_int_equal(round_trip(&read, NULL, 0).read.token, 12);
+    assert_false(round_trip(&read, NULL, 0).read.may_use_lease);
+    read.read.may_use_lease = true;
+    assert_true(round_trip(&read, NULL, 0).read.may_use_lease);
     struct raft_message answer = message_of(RAFT_READ_ANSWER);
     answer.read.token = 12;
     answer.read.index = 90;
