@@ -24,5 +24,7 @@ for plant in copy_displaces_running copy_displaces_longer copy_is_believed copy_
 done
 expect_caught copy_does_not_ask --faults clone,blink --nodes 3
 expect_caught held_against_own_start --faults blink,pause,partial --nodes 5
+expect_caught asker_is_quorum --faults exile --nodes 5
+expect_caught lease_without_rule --faults exile --nodes 3
 expect_caught vote_after_reset --faults exile --nodes 3
 expect_caught renewal_goes_back --faults 'slow disk,hung disk' --nodes 3

@@ -93,7 +93,7 @@ void sim_check_step(struct sim *sim, struct sim_node *node) {
         sim_check_stall(checks, node);
     if (sim_node_leads(node) && !sim->options.is_blind)
         sim_check_complete(checks, node);
-    if (sim_node_leads(node) && !sim->options.is_blind)
+    if (sim_node_leads(node) && !sim->options.is_blind && !sim->weather.freezes_clocks)
         sim_check_no_older_lease(checks, node);
     if (sim_node_leads(node) && !sim->options.is_blind)
         sim_check_caught_up(checks, node);

@@ -16,7 +16,7 @@ enum sim_fault_kind {
     SIM_CRASH,       /* a node stops, and starts again later */
     SIM_BLINK,       /* a node stops and starts at once */
     SIM_BLACKOUT,    /* all nodes stop and start at once */
-    SIM_PAUSE,       /* a process is frozen */
+    SIM_PAUSE,       /* a process is frozen, and in some worlds its clock too */
     SIM_ISOLATE,     /* a node hears nobody, is heard by nobody, or both */
     SIM_SPLIT,       /* two groups */
     SIM_PARTIAL,     /* some directions between some nodes */

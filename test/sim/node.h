@@ -45,7 +45,7 @@ struct sim_node {
     struct sim_watcher watcher;
     struct sim_random random;
 
-    /* Its clock runs at rate_ppm of true time; the process may be frozen while it goes on. */
+    /* Its clock runs at rate_ppm of true time; the process may be frozen, with or without it. */
     uint64_t clock_true_us;
     uint64_t clock_local_us;
     uint64_t clock_rate_ppm;

@@ -90,6 +90,35 @@ static void exile(struct sim *sim, const struct sim_fault *fault) {
             sim_links_break(sim, sim->plot.leader, i);
 }
 
+static void cut_island(struct sim *sim, int sign) {
+    for (size_t from = 0; from < sim->weather.node_count; from++)
+        for (size_t to = 0; to < sim->weather.node_count; to++)
+            if ((sim->plot.island >> from & 1) != (sim->plot.island >> to & 1))
+                sim_network_cut(&sim->network, from, to, sign);
+}
+
+static void thaw(void *context, void *data, uint64_t tag) {
+    struct sim *sim = context;
+    (void)data;
+    if (!sim->is_calm)
+        sim_node_resume(&sim->nodes[tag]);
+}
+
+/* A host suspends the leader and perhaps another node, with their clocks. When they resume, they
+ * hear only each other, and no time has passed for them. */
+static void suspend(struct sim *sim, const struct sim_fault *fault) {
+    size_t count = sim->weather.node_count;
+    size_t other = count > 3 ? (fault->pick >> 8) % count : sim->plot.leader;
+    sim->plot.island = UINT64_C(1) << sim->plot.leader | UINT64_C(1) << other;
+    cut_island(sim, +1);
+    for (size_t i = 0; i < count; i++) {
+        if (!(sim->plot.island >> i & 1))
+            continue;
+        sim_node_pause(&sim->nodes[i]);
+        sim_plan(sim, fault->lasts_us * 3 / 4, thaw, sim, NULL, i);
+    }
+}
+
 /* What the leader hears is late; then nobody hears it, and it still hears of better times. */
 static void echo(struct sim *sim, const struct sim_fault *fault) {
     uint64_t timeout_us = 1000 * sim->weather.election_ms;
@@ -146,6 +175,8 @@ void sim_plot_begin(struct sim *sim, const struct sim_fault *fault) {
         echo(sim, fault);
     } else if (fault->kind == SIM_GLUT) {
         glut(sim, fault);
+    } else if (sim->weather.freezes_clocks) {
+        suspend(sim, fault);
     } else {
         exile(sim, fault);
     }
@@ -160,6 +191,7 @@ void sim_plot_end(struct sim *sim, const struct sim_fault *fault) {
         sim_network_cut_node(&sim->network, sim->plot.leader, SIM_OUTBOUND, -1);
     if (sim->plot.cut_off < SIM_NODES_MAX)
         cut_off(sim, -1);
+    cut_island(sim, -1);
     delay_ears(sim, -1);
     fill(sim, false);
     sim->plot = (struct sim_plot){0};
@@ -167,7 +199,7 @@ void sim_plot_end(struct sim *sim, const struct sim_fault *fault) {
 
 void sim_plot_watch(struct sim *sim) {
     struct sim_node *leader = sim->plot.fault ? sim_leader(sim) : NULL;
-    if (leader && leader->number != sim->plot.leader)
+    if (leader && leader->number != sim->plot.leader && sim->plot.island == 0)
         deafen(sim);
 }
 

@@ -9,6 +9,7 @@
 struct sim_plot {
     const struct sim_fault *fault; /* NULL: none is on */
     size_t leader;
+    uint64_t island;    /* a bit for each node that is suspended and cut off with the leader */
     size_t cut_off;     /* AMBUSH: cannot hear the leader; SIM_NODES_MAX: nobody */
     bool is_deaf;       /* the leader hears nobody, */
     bool is_mute;       /* nobody hears it */

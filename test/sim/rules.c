@@ -9,29 +9,34 @@ static void ignore_answer(void *context, uint64_t tag, const struct sim_answer *
 
 /* Prefixes of the clients' keys: "key-0", "key-1", "key-03" and such. */
 static struct read_rules rules_of(uint64_t pick) {
-    struct read_rules rules = read_rules_default();
+    struct read_rules rules = pick >> 60 < 4 ? read_rules_default() : read_rules_near();
     for (size_t i = pick % 4; i > 0; i--) {
         struct sim_key key = sim_key_of((pick >> (8 * i)) % 20);
         struct read_rule rule = {.prefix_len = SIM_KEY_BYTES - (pick >> i) % 2};
+        rule.mode = (pick >> (48 + 2 * i)) % 4 == 0 ? READ_QUORUM : READ_EVERYWHERE;
         memcpy(rule.prefix, key.name, rule.prefix_len);
         CHECK(read_rules_put(&rules, &rule));
     }
     return rules;
 }
 
-void sim_rules_change(struct sim *sim, uint64_t pick) {
+static void change_at(struct sim *sim, size_t node, uint64_t pick) {
     struct read_rules rules = rules_of(pick);
     uint8_t value[READ_RULES_BYTES_MAX];
     struct sim_call call = {
         .request = {.operation = KV_SETTING,
                     .key = bytes_of_text(READ_RULES_SETTING),
                     .value = bytes_of(value, read_rules_write(&rules, value))},
-        .node = (size_t)(pick >> 40) % sim->weather.node_count,
+        .node = node,
         .wait_ms = 1000,
         .random = &sim->rules_random,
         .answered = ignore_answer,
     };
     sim_call_send(sim, &call);
+}
+
+void sim_rules_change(struct sim *sim, uint64_t pick) {
+    change_at(sim, (size_t)(pick >> 40) % sim->weather.node_count, pick);
 }
 
 /* Now and then it is not told, or late: the one before goes on then. */
@@ -46,6 +51,8 @@ void sim_rules_appoint(struct sim_node *leader) {
         return;
     leader->told_division = division;
     leader->told_term = term;
+    if (division == 0) /* without a rule, no member would use its lease */
+        change_at(sim, leader->number, sim_random_next(&sim->rules_random));
     for (size_t i = 0; i < sim->weather.node_count; i++) {
         uint64_t chance = sim_mix(sim->options.seed + division, i);
         bool is_holder = chance % 100 < sim->weather.holders_percent;

@@ -35,6 +35,7 @@ struct sim_weather {
     uint64_t heartbeat_ms;
     bool has_lease_reads;
     uint64_t holders_percent; /* of the members may have read leases */
+    bool freezes_clocks;      /* with their processes; then there is no read rule */
     bool has_own_timeouts;    /* each start of a node declares a timeout of its own */
     uint64_t drift_percent;   /* clocks run so much too fast or too slow at most */
     uint64_t step_us;         /* from an event to the step that takes it */
