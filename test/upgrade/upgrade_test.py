@@ -75,6 +75,8 @@ def read_leases_continue_during_an_upgrade(story):
         mesh.launch(node)
         mesh.wait_until_all_follow()
 
+    done = story.cli("reads", "set", "near", "-addr", witness.address, "-timeout", "60s")  # the upgrade step
+    expect(done.status == 0, done)
     wait_until(lambda: readers() > 1, 120, "that members answer reads")
     for node in mesh.others(last):
         upgrade(node)
@@ -86,6 +88,27 @@ def read_leases_continue_during_an_upgrade(story):
     clients.stop()
     story.say(history)
     history.expect_all_well(mesh)
+
+
+@test
+def a_first_read_rule_means_the_same_to_both_versions(story):
+    cluster = start_previous(story, 3)
+    new, old = cluster.others(cluster.leader())
+    change_version(cluster, new, SERVER)
+    Shell(old.address).ok("transfer-leader", new.name, "-timeout", "60s")
+    cluster.wait_until_all_follow()
+    done = story.cli("reads", "set", "config/", "everywhere", "-addr", old.address, "-timeout", "60s")
+    expect(done.status == 0, done)
+
+    def modes(node):
+        listed = node.client().call("phalanx.v1.ClusterService/GetReadRules", messages.GetReadRulesRequest(),
+                                    messages.GetReadRulesResponse)
+        return [rule.mode for rule in listed.rules]
+
+    for node in cluster:
+        wait_until(lambda node=node: modes(node) == ["quorum", "everywhere"], 30, f"the rules on {node.name}")
+        node.put("key", node.name)
+        expect(all(other.get("key").value == node.name.encode() for other in cluster))
 
 
 @test

@@ -48,7 +48,7 @@ def _answer_text(answer):
     return text_format.MessageToString(answer, as_one_line=True).strip()
 
 
-def stream(client, step, **metadata):
+def stream(client, step, timeout=60, **metadata):
     """What comes back to a request, message by message."""
     method, _, fields = step.partition(" ")
     method = _PACKAGES.get(method.partition("/")[0], "etcdserverpb") + "." + method
@@ -59,7 +59,7 @@ def stream(client, step, **metadata):
         response_deserializer=_class_of(known.output_type).FromString)
     for wait in (False, True):
         try:
-            yield from call(iter([request]), metadata=list(metadata.items()), timeout=60, wait_for_ready=wait)
+            yield from call(iter([request]), metadata=list(metadata.items()), timeout=timeout, wait_for_ready=wait)
             return
         except grpc.RpcError as error:
             failed = CallFailed(method, error)
