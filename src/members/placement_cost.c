@@ -15,19 +15,25 @@ uint64_t placement_trip_us(const struct node_member *a, const struct node_member
     return there < back ? there : back;
 }
 
-uint64_t placement_quorum_us(const struct placement_view *view, const struct node_member *place) {
+/* A voter that asks for a read index counts toward the quorum at once. */
+static uint64_t quorum_us(const struct placement_view *view, const struct node_member *place,
+                          const struct node_member *asker) {
     uint64_t trips[MEMBERS_MAX + 1] = {0}; /* the shortest first; its own is 0 */
     size_t voters = 0;
     for (size_t i = 0; i < view->member_count; i++) {
         if (!view->members[i].is_voter)
             continue;
-        uint64_t us = placement_trip_us(&view->members[i], place);
+        uint64_t us = &view->members[i] == asker ? 0 : placement_trip_us(&view->members[i], place);
         size_t at = voters++;
         for (; at > 0 && trips[at - 1] > us; at--)
             trips[at] = trips[at - 1];
         trips[at] = us;
     }
     return trips[voters / 2];
+}
+
+uint64_t placement_quorum_us(const struct placement_view *view, const struct node_member *place) {
+    return quorum_us(view, place, NULL);
 }
 
 struct load {
@@ -57,8 +63,9 @@ uint64_t placement_cost_us(const struct placement_view *view, const struct node_
         if (us == NODE_UNKNOWN)
             return NODE_UNKNOWN;
         double writes = even + (double)load.writes, reads = (double)load.reads;
+        uint64_t read_us = us + (view->has_quorum_reads ? quorum_us(view, place, member) : 0);
         requests += writes + reads;
-        total_us += writes * (double)(us + wait_us) + reads * (double)us;
+        total_us += writes * (double)(us + wait_us) + reads * (double)read_us;
     }
     return (uint64_t)(total_us / requests);
 }

@@ -110,6 +110,8 @@ void members_place(struct members *m, struct node_report *report) {
         return;
     uint64_t wish_age_ms;
     struct placement_wish wish = read_wish(m, &wish_age_ms);
+    uint64_t division;
+    const struct read_rules *rules = replica_read_rules(m->replica, &division);
     struct placement_view view = {
         .now_ms = clock_ms(),
         .leader = replica_leader(m->replica),
@@ -118,6 +120,7 @@ void members_place(struct members *m, struct node_report *report) {
         .members = report->members,
         .member_count = report->member_count,
         .is_changing = report->is_joint || m->runner.is_changing || placer->is_moving,
+        .has_quorum_reads = rules->rules[0].mode == READ_QUORUM,
     };
     struct placement_advice advice = placement_look(&placer->placement, &view, &report->placement);
     appoint_readers(m, &view, &report->reads);
