@@ -42,11 +42,17 @@ class Row:
     is_contended: bool = False
     is_secure: bool = False
     uses_follower: bool = False
+    goal: float | None = None  # the least ratio to etcd
 
 
 # Gets come first, because etcd's are slow right after puts.
 ROWS = (
-    Row("gets, 256 in flight", "get", 256, 4),
+    Row("gets, one client", "get", 1, 1, goal=1.6),
+    Row("gets, 16 clients", "get", 16, 16, goal=2.4),
+    Row("gets, 256 in flight", "get", 256, 4, goal=2.2),
+    Row("gets at a follower, one client", "get", 1, 1, uses_follower=True, goal=2.3),
+    Row("gets at a follower, 16 clients", "get", 16, 16, uses_follower=True, goal=2.8),
+    Row("gets at a follower, 256 in flight", "get", 256, 4, uses_follower=True, goal=2.4),
     Row("gets, 500 connections", "get", 500, 500),
     Row("puts, one client", "put", 1, 1),
     Row(f"puts, one client beside {SPINNERS_PER_CORE} busy processes per core", "put", 1, 1, is_contended=True),
@@ -185,7 +191,8 @@ def measure_row(programs, results, both, row, rounds, options):
     if not row.is_contended and statistics.median(run["others_share"] for run in runs[0] + runs[1]) > QUIET_SHARE_MAX:
         ratio += ", on a busy machine"
     calls = [system_calls_per_op(programs, cluster, row, options) for cluster in both]
-    print(f"bench: {row.name}: {ratio}", flush=True)
+    goal = f" (goal: {row.goal})" if row.goal and [cluster.kind for cluster in both] == ["Phalanx", "etcd"] else ""
+    print(f"bench: {row.name}: {ratio}{goal}", flush=True)
     return (row.name, medians("ops_per_second"), ratio, medians("p99_us", 1e-3), medians("server_cpu_us_per_op"),
             medians("switches_per_op"), "not counted" if None in calls else " / ".join(map(amount, calls)))
 

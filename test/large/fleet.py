@@ -166,6 +166,11 @@ class Fleet:
         time.sleep(seconds)
         return {region: round(100 * (self._cpu_s(region) - used_s) / seconds, 2) for region, used_s in before.items()}
 
+    def sent_bytes(self):
+        """IP packets that have left the regions. Mirrors and services talk to their own region's node."""
+        return sum(int(self.mesh.run("exec", region, "cat", "/sys/class/net/mesh0/statistics/tx_bytes"))
+                   for region in self.regions)
+
     def connections(self):
         return {region: self.mesh.run("exec", region, "ss", "-Htn", "state", "established", "sport", "9000").count("\n")
                 for region in self.regions}
