@@ -1,8 +1,10 @@
 #!/usr/bin/python3
-"""The leader's CPU time under an idle fleet in five emulated regions, beside that of the previous release."""
+"""The cost of an idle fleet in five emulated regions, beside that of the previous release."""
 import os
 import sys
+import time
 from pathlib import Path
+from statistics import median
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "large"))
@@ -13,9 +15,22 @@ from support.story import CLI, ROOT, SERVER
 
 MIRRORS, SERVICES = 100, 50
 SETTLING_S, MEASURED_S = 15, 75  # each client reads its keys again about once in that time
+PUSHES = 3
+MONTH_S = 30 * 24 * 3600
 LEADER = "lhr"
 
-leader_percent = {}
+CPU = "the leader's CPU time (% of a shared CPU)"
+TRAFFIC = "traffic between regions (GB a month)"
+PUSH = "push -wait (s)"
+RATIO_GOALS = {CPU: 1.3, TRAFFIC: 1.7, PUSH: 1.1}  # of 3.0 to 2.10, whose keepalives use the leader's lease
+
+costs = {}
+
+
+def push_s(fleet, content):
+    began = time.monotonic()
+    fleet.push(content, "-wait", "1m", "-hosts", MIRRORS)
+    return time.monotonic() - began
 
 
 def measure(story, cli, server):
@@ -23,9 +38,12 @@ def measure(story, cli, server):
     fleet.run(LEADER, "leader", "pin", LEADER, "-timeout", "60s").check_returncode()
     fleet.mesh.leader([f"machine-{LEADER}"])
     fleet.cpu_percent(SETTLING_S)
+    bytes_before, began = fleet.sent_bytes(), time.monotonic()
     percent = fleet.cpu_percent(MEASURED_S)
+    bytes_per_s = (fleet.sent_bytes() - bytes_before) / (time.monotonic() - began)
     story.say("CPU in % of a core:", percent)
-    leader_percent[story.name] = percent[LEADER]
+    costs[story.name] = {CPU: percent[LEADER] / SHARED_CPU_CORES, TRAFFIC: bytes_per_s * MONTH_S / 1e9,
+                         PUSH: median(push_s(fleet, number) for number in range(PUSHES))}
 
 
 @test
@@ -37,9 +55,10 @@ def previous(story):
 @test
 def current(story):
     measure(story, CLI, SERVER)
-    own = leader_percent["current"]
-    print(f"bench: fleet: the leader takes {own / leader_percent['previous']:.2f} of the previous release's CPU time, "
-          f"and {own / 100 / SHARED_CPU_CORES:.2f} of a shared CPU", flush=True)
+    for name, goal in RATIO_GOALS.items():
+        own, before = costs["current"][name], costs["previous"][name]
+        print(f"bench: fleet: {name}: {own:.1f}, which is {own / before:.2f} of the previous release's {before:.1f} "
+              f"(goal for 3.0: at most {goal})", flush=True)
 
 
 if __name__ == "__main__":
