@@ -117,5 +117,24 @@ def the_server_leaves_no_memory_in_a_core_dump(story):
     expect(int((process / "coredump_filter").read_text(), 16) == 0)
 
 
+@test
+def the_process_list_shows_no_password(story):
+    node = story.server(INITIAL_ROOT_PASSWORD="hunter2", BCRYPT_COST=4, TICK_MS=10).launch()
+    wait_until(node.is_serving, 30, "that it listens")
+    keyed.wait_until_ready(node)
+    show = ("sh", "-c", 'cat /proc/$PPID/cmdline; echo "$0"', "kept:word")
+    for number, login in enumerate((["-user", "root:hunter2"], ["--user=root:hunter2"])):
+        done = story.cli("lock", f"job{number}", "-addr", node.address, *login, "--", *show)
+        expect(done.status == 0 and "root:xxxxxxx" in done.out and done.out.count("kept:word") == 2, done)
+    node.pause()
+    for words in (["user", "add", "ann:hunter2"], ["import", "-source-user", "ann:hunter2", "-"],
+                  ["put", "k", "https://ann:hunter2@db.example"]):
+        cli = subprocess.Popen([*DIE_WITH_THE_TEST, CLI, *words, "-addr", node.address, "-timeout", "10m"],
+                               stdin=subprocess.PIPE)
+        story.at_end(lambda cli=cli: (cli.kill(), cli.wait()))
+        shown = pathlib.Path(f"/proc/{cli.pid}/cmdline")
+        wait_until(lambda shown=shown: b"ann:xxxxxxx" in shown.read_bytes(), 30, f"that {words} hides its password")
+
+
 if __name__ == "__main__":
     main()
