@@ -286,6 +286,30 @@ def names_the_line_of_a_mistake_in_the_file(story):
 
 
 @test
+def refuses_a_file_beyond_its_limit(story):
+    file = story.directory / "etcd.yaml"
+    file.write_text("name: a\n".ljust(1 << 20, "\n"))
+    agree(check(story, "--config-file=etcd.yaml")[0], NODE_ID="a")
+    file.write_text(file.read_text() + "\n")
+    for path in (file, "/dev/zero"):
+        refused(story, f"--config-file={path}", "--", "--check-config", says="limit of 1 MiB")
+    refused(story, "--config-file=.", "--", "--check-config", says="Is a directory")
+
+
+@test
+def an_unknown_key_that_only_turns_a_protection_off_is_ignored(story):
+    """etcd's former sample file had this key, which etcd never read."""
+    file = story.directory / "etcd.yaml"
+    for indent in ("peer-transport-security:\n  ", "\n"):
+        file.write_text(f"name: a\n{indent}peer-client-cert-auth: false\n")
+        done = call(story, "--config-file=etcd.yaml", "--", "--check-config")
+        expect(done.returncode == 0 and "peer-peer" not in done.stderr, done)
+    for line in ("peer-client-cert-auth: true", "peer-client-cert-auth: flase", "skip-tls-check: false"):
+        file.write_text(f"name: a\npeer-transport-security:\n  {line}\n")
+        refused(story, "--config-file=etcd.yaml", "--", "--check-config", says=f"line 3: {line.split(':')[0]} is not")
+
+
+@test
 def does_not_start_empty_beside_a_directory_that_was_misread(story):
     for written, misread in (("my data", "mydata"), ("null", "null")):
         (story.directory / misread / "log").mkdir(parents=True)

@@ -3,11 +3,15 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <strings.h>
 #include <yaml.h>
 
 /* The most mappings to visit, because a YAML alias can make a mapping contain itself. */
 #define MAPPINGS_MAX 256
+
+/* Far above etcd's sample file with all its comments, which has 5 KiB. */
+#define FILE_MB_MAX 1
 
 struct reader {
     struct etcd__options *options;
@@ -96,12 +100,21 @@ static void read_value(struct reader *r, const char *name, const yaml_node_t *va
         return;
     if (text)
         etcd__take(o, name, text, line);
-    else if (!flag || flag->treatment == ETCD__IGNORED)
+    else if (flag->treatment == ETCD__IGNORED)
         etcd__take(o, name, "set", line);
     else if (value->type == YAML_SEQUENCE_NODE && flag->type == ETCD__LIST)
         read_list(r, name, value, line);
     else
         refuse(r, line, name, "must have a single value");
+}
+
+/* Messages name the key as the file has it, without the prefix of its section. */
+static void read_unknown(struct reader *r, const char *key, const yaml_node_t *value, size_t line) {
+    const char *text = text_of(value);
+    bool is_empty_list = value->type == YAML_SEQUENCE_NODE &&
+                         value->data.sequence.items.start == value->data.sequence.items.top;
+    if (!is_null(value) && !is_empty_list)
+        etcd__take_unknown(r->options, key, text ? text : "set", line);
 }
 
 /* ---- Mappings ------------------------------------------------------------------------------ */
@@ -143,8 +156,8 @@ static void read_pair(struct reader *r, const struct section *section, const cha
     char name[ETCD__NAME_BYTES_MAX];
     const yaml_node_t *value = node_at(r, pair->value);
     bool is_allow_list = strncasecmp(key, "allowed-", strlen("allowed-")) == 0;
-    snprintf(name, sizeof name, "%s%s", is_allow_list ? section->allowed_prefix : section->prefix,
-             key);
+    const char *prefix = is_allow_list ? section->allowed_prefix : section->prefix;
+    snprintf(name, sizeof name, "%s%s", prefix, key);
     for (char *at = name; *at; at++)
         *at = (char)tolower((unsigned char)*at);
     for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
@@ -153,10 +166,13 @@ static void read_pair(struct reader *r, const struct section *section, const cha
             return;
         }
     }
-    if (value->type == YAML_MAPPING_NODE && !etcd__flag_find(name))
-        check_unread(r, name, pair);
+    size_t line = line_of(node_at(r, pair->key));
+    if (etcd__flag_find(name))
+        read_value(r, name, value, line);
+    else if (value->type == YAML_MAPPING_NODE)
+        check_unread(r, name + strlen(prefix), pair);
     else
-        read_value(r, name, value, line_of(node_at(r, pair->key)));
+        read_unknown(r, name + strlen(prefix), value, line);
 }
 
 static void warn_if_repeated(struct reader *r, const yaml_node_pair_t *first,
@@ -202,13 +218,12 @@ static void read_mapping(struct reader *r, const struct section *section,
 /* ---- The file ------------------------------------------------------------------------------ */
 
 /* For an encoding error, libyaml knows the offset but not the line. */
-static size_t line_of_problem(const yaml_parser_t *parser, FILE *file) {
+static size_t line_of_problem(const yaml_parser_t *parser, struct bytes text) {
     size_t line = parser->problem_mark.line + 1;
-    if (parser->error != YAML_READER_ERROR || fseek(file, 0, SEEK_SET) != 0)
+    if (parser->error != YAML_READER_ERROR)
         return line;
-    int byte = 0;
-    for (size_t i = 0; i < parser->problem_offset && (byte = fgetc(file)) != EOF; i++)
-        line += byte == '\n';
+    for (size_t i = 0; i < least(parser->problem_offset, text.len); i++)
+        line += text.data[i] == '\n';
     return line;
 }
 
@@ -228,24 +243,35 @@ static bool read_documents(struct reader *r, yaml_parser_t *parser) {
     return false;
 }
 
-void etcd__read_file(struct etcd__options *o) {
+static void parse(struct etcd__options *o, struct bytes text) {
     struct reader r = {.options = o};
     yaml_parser_t parser;
+    CHECK(yaml_parser_initialize(&parser));
+    yaml_parser_set_input_string(&parser, text.data, text.len);
+    if (!read_documents(&r, &parser))
+        refuse(&r, line_of_problem(&parser, text),
+               "invalid YAML:", parser.problem ? parser.problem : "out of memory");
+    else if (r.mapping_count == 0)
+        etcd__warn(o, "config-file", " names an empty file: all settings have their defaults");
+    yaml_parser_delete(&parser);
+}
+
+void etcd__read_file(struct etcd__options *o) {
     FILE *file = fopen(o->path, "re");
     if (!file) {
         etcd__refuse(o, "config-file", "=%s: cannot be read: %s", o->path, strerror(errno));
         return;
     }
-    CHECK(yaml_parser_initialize(&parser));
-    yaml_parser_set_input_file(&parser, file);
-    bool is_parsed = read_documents(&r, &parser);
+    uint8_t *data = malloc(FILE_MB_MAX * MIB + 1);
+    CHECK(data != NULL);
+    size_t len = fread(data, 1, FILE_MB_MAX * MIB + 1, file);
     if (ferror(file))
-        etcd__refuse(o, "config-file", "=%s: cannot be read", o->path);
-    else if (!is_parsed)
-        refuse(&r, line_of_problem(&parser, file),
-               "invalid YAML:", parser.problem ? parser.problem : "out of memory");
-    else if (r.mapping_count == 0)
-        etcd__warn(o, "config-file", " names an empty file: all settings have their defaults");
-    yaml_parser_delete(&parser);
+        etcd__refuse(o, "config-file", "=%s: cannot be read: %s", o->path, strerror(errno));
+    else if (len > FILE_MB_MAX * MIB)
+        etcd__refuse(o, "config-file", "=%s: is larger than the limit of %d MiB", o->path,
+                     FILE_MB_MAX);
+    else
+        parse(o, bytes_of(data, len));
+    free(data);
     (void)fclose(file); /* it was only read */
 }

@@ -7,6 +7,7 @@
 #include <stdarg.h>
 
 #define VARIABLE_PREFIX "ETCD_"
+#define UNKNOWN_KEY " is not a setting of etcd in this section"
 
 /* ---- Messages ------------------------------------------------------------------------------ */
 
@@ -56,14 +57,28 @@ static bool may_protect(const char *name) {
     return false;
 }
 
-static void take_unknown(struct etcd__options *o, const char *name, size_t line) {
+/* Whether `name: value` only turns a protection off, which is what ignoring it does too. */
+static bool asks_for_nothing(const char *name, const char *value) {
+    static const char *const reversed[] = {"disable", "gateway", "insecure", "skip"};
+    bool is_on = true;
+    for (size_t i = 0; i < sizeof reversed / sizeof reversed[0]; i++)
+        if (strstr(name, reversed[i]))
+            return false;
+    return settings__read_switch(value, &is_on) && !is_on;
+}
+
+void etcd__take_unknown(struct etcd__options *o, const char *name, const char *value, size_t line) {
+    if (value[0] == '\0')
+        return;
     bool is_well_formed =
         name[0] != '\0' && name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-")] == '\0';
     if (is_well_formed && !may_protect(name))
         etcd__warn(o, name, " is not a flag of etcd, and is ignored");
+    else if (is_well_formed && line > 0 && asks_for_nothing(name, value))
+        etcd__warn(o, "config-file", "=%s: line %zu: %s" UNKNOWN_KEY ", and is ignored", o->path,
+                   line, name);
     else if (line > 0)
-        etcd__refuse(o, "config-file", "=%s: line %zu: %s is not a setting of etcd", o->path, line,
-                     name);
+        etcd__refuse(o, "config-file", "=%s: line %zu: %s" UNKNOWN_KEY, o->path, line, name);
     else
         etcd__refuse(o, name, ": must be a flag of etcd; --help lists them");
 }
@@ -71,8 +86,7 @@ static void take_unknown(struct etcd__options *o, const char *name, size_t line)
 void etcd__take(struct etcd__options *o, const char *name, const char *value, size_t line) {
     const struct etcd__flag *flag = etcd__flag_find(name);
     if (!flag) {
-        if (value[0] != '\0')
-            take_unknown(o, name, line);
+        etcd__take_unknown(o, name, value, line);
         return;
     }
     char *copy = etcd__copy(o, value);
