@@ -83,9 +83,8 @@ spec:
             - {name: ELECTION, value: "10"}
             - {name: HEARTBEAT, value: "2"}
           envFrom:
-            # CLUSTER_KEY and other secret settings. A pod whose volume has had a key refuses to start
-            # without it. With `optional: false`, so does a new one.
-            - secretRef: {name: phalanx, optional: true}
+            # CLUSTER_KEY and other secret settings. No pod starts before this secret exists.
+            - secretRef: {name: phalanx}
           ports:
             - {name: grpc, containerPort: 9000}
             - {name: debug, containerPort: 8080}

@@ -93,9 +93,30 @@ def another_dropped_protection_is_an_error_and_a_finding_until_it_is_confirmed(s
 
 
 @test
-def warns_of_an_empty_secret_and_of_a_key_file_that_everybody_can_read(story):
+def an_empty_secret_refuses_the_start(story):
     node = story.server()
-    for name in ("CLUSTER_KEY", "CLUSTER_KEY_FILE", "GOSSIP_KEY", "BACKUP_KEY", "JWT_KEY", "TLS_CERT", "TLS_CRL"):
+    with_files = ("CLUSTER_KEY", "GOSSIP_KEY", "BACKUP_KEY", "MONITOR_URL")
+    files = [f"{name}_FILE" for name in with_files]
+    for name in (*with_files, *files, "INITIAL_ROOT_PASSWORD", "JWT_KEY", "TLS_KEY", "PEER_TLS_KEY", "PEER_DIAL_KEY"):
+        done = run_server(node, **{name: ""})
+        expect(done.returncode == 2 and f"{name} is empty" in done.stderr and "unset it" in done.stderr, done)
+    for flags, value in (([], " \r"), ([], '""'), (["--check-config"], ""), (["--etcd"], ""),
+                         (["--initial-root-password="], "x"), (["--etcd", "--", "--initial-root-password="], "x")):
+        done = run_server(node, *flags, INITIAL_ROOT_PASSWORD=value)
+        expect(done.returncode == 2 and "INITIAL_ROOT_PASSWORD is empty" in done.stderr, done)
+    (story.directory / "blank").write_text(" \n")
+    for name in files:
+        done = run_server(node, BACKUP_URL=(story.directory / "backup").as_uri(), **{name: story.directory / "blank"})
+        expect(done.returncode == 2 and name in done.stderr, done)
+    expect(not node.data_dir.exists() or not list(node.data_dir.iterdir()), "a refused start has left files")
+    expect(run_server(node, "--check-config", CLUSTER_KEY=OLD, CLUSTER_KEY_FILE="").returncode == 0)
+    expect(run_server(node, "--etcd", "--key-file=", "--", "--check-config", ETCD_ROOT_PASSWORD="").returncode == 0)
+
+
+@test
+def warns_of_an_empty_protection_and_of_a_key_file_that_everybody_can_read(story):
+    node = story.server()
+    for name in ("TLS_CERT", "TLS_CRL"):
         done = run_server(node, "--check-config", **{name: ""})
         expect(done.returncode == 0 and f"warning: {name} is empty" in done.stderr, done)
     file = story.directory / "key"

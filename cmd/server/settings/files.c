@@ -71,6 +71,19 @@ enum status settings__read_key_file(struct settings *settings,
     return status;
 }
 
+enum status settings__check_backup_key_file(const struct settings *settings,
+                                            char ret_error[SETTINGS_ERROR_BYTES_MAX]) {
+    char keys[SETTINGS_KEYS_BYTES_MAX];
+    const char *path = settings->backup_key_file;
+    if (path[0] == '\0' || access(path, R_OK) != 0)
+        return STATUS_OK;
+    return read_keys("BACKUP_KEY_FILE", path, keys, ret_error);
+}
+
+static bool takes_password(const char *flag) {
+    return strstr(flag, "-initial-root-password") || strstr(flag, "-discovery-password");
+}
+
 /* Whatever looks like one: a flag given twice has a value that does not count. */
 bool settings__hide_secrets(const struct settings *settings, int argc, char *const *argv) {
     bool has_any = false;
@@ -80,9 +93,9 @@ bool settings__hide_secrets(const struct settings *settings, int argc, char *con
         char *equals =
             argv[i][0] == '-' && strncmp(argv[i], "---", 3) != 0 ? strchr(argv[i], '=') : NULL;
         char *value = equals ? equals + 1 : argv[i];
-        bool is_password = *value && strcmp(value, settings->root_password) == 0 &&
-                           strstr(argv[equals ? i : i - 1], "-initial-root-password");
-        bool is_monitor = monitor_is_url(value) && strstr(argv[equals ? i : i - 1], "-monitor-url");
+        const char *flag = argv[equals ? i : i - 1];
+        bool is_password = *value && (equals || !strchr(flag, '=')) && takes_password(flag);
+        bool is_monitor = monitor_is_url(value) && strstr(flag, "-monitor-url");
         if (!is_password && !is_monitor && !(has_keys && settings__is_key_ring(value)) &&
             !strstr(value, "PRIVATE KEY-----"))
             continue;

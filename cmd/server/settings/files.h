@@ -21,6 +21,11 @@ MUST_USE enum status settings__read_key_file(struct settings *settings,
 MUST_USE enum status settings__check_files(const struct settings *settings,
                                            char ret_error[SETTINGS_ERROR_BYTES_MAX]);
 
+/* Fails if BACKUP_KEY_FILE exists but holds no key. A missing file is no error: the backup waits for
+ * it. */
+MUST_USE enum status settings__check_backup_key_file(const struct settings *settings,
+                                                     char ret_error[SETTINGS_ERROR_BYTES_MAX]);
+
 /* Blank a secret where it was given as a flag, since everybody on the machine can read those. True:
  * there was one. */
 bool settings__hide_secrets(const struct settings *settings, int argc, char *const *argv);

@@ -231,16 +231,40 @@ static bool names_every_setting(const struct settings_source *source) {
     return true;
 }
 
+static bool is_given_empty(const struct settings_source *source, const struct settings *s,
+                           enum setting_id id) {
+    return settings__table[id].type == SETTING_TEXT && settings__text(s, id)[0] == '\0' &&
+           given_text(source, id) && !is_covered(source, id) && !names_every_setting(source);
+}
+
+static bool is_secret_or_its_file(enum setting_id id) {
+    return settings__table[id].is_secret || strstr(settings__table[id].name, "_KEY_FILE") ||
+           id == SETTING_MONITOR_URL_FILE ||
+           (settings__table[id].is_pem && strstr(settings__table[id].name, "_KEY"));
+}
+
+enum status settings__check_empty_secrets(const struct settings_source *source,
+                                          const struct settings *s,
+                                          char ret_error[static SETTINGS_ERROR_BYTES_MAX]) {
+    for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
+        if (!is_secret_or_its_file(id) || !is_given_empty(source, s, id))
+            continue;
+        snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX,
+                 "%s is empty, perhaps because a variable or a secret is missing: give it a "
+                 "value, or unset it to run without",
+                 settings__table[id].name);
+        return STATUS_INVALID;
+    }
+    return STATUS_OK;
+}
+
 void settings__warn_of_empty(const struct settings_source *source, const struct settings *s,
                              FILE *out) {
-    if (names_every_setting(source))
-        return;
     for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
         const struct setting *setting = &settings__table[id];
         bool protects =
             setting->is_pem || strstr(setting->name, "_KEY") || strstr(setting->name, "TLS_");
-        if (protects && setting->type == SETTING_TEXT && settings__text(s, id)[0] == '\0' &&
-            given_text(source, id) && !is_covered(source, id))
+        if (protects && !is_secret_or_its_file(id) && is_given_empty(source, s, id))
             (void)fprintf(out, WARNING "%s is empty, so it is ignored and protects nothing\n",
                           setting->name);
     }

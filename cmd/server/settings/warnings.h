@@ -1,4 +1,4 @@
-/* Warnings about valid settings that are probably mistakes. They never print a setting's value. */
+/* Finds valid settings that are probably mistakes. No message prints a setting's value. */
 #ifndef PHALANX_SERVER_SETTINGS_WARNINGS_H
 #define PHALANX_SERVER_SETTINGS_WARNINGS_H
 
@@ -16,7 +16,12 @@ void settings__warn_of_near_misses(const struct settings_source *source,
 void settings__warn_of_unused(const struct settings_source *source, const struct settings *settings,
                               FILE *out);
 
-/* Prints a line for each key or TLS setting that is given but empty. */
+/* STATUS_INVALID: a secret, or the path of its file, is given but empty. `ret_error` names it. */
+MUST_USE enum status settings__check_empty_secrets(const struct settings_source *source,
+                                                   const struct settings *settings,
+                                                   char ret_error[static SETTINGS_ERROR_BYTES_MAX]);
+
+/* Prints a line for each other protection that is given but empty. */
 void settings__warn_of_empty(const struct settings_source *source, const struct settings *settings,
                              FILE *out);
 

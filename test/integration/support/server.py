@@ -74,11 +74,13 @@ class Server:
     # ---- Starting
 
     def environment(self):
-        """Only the settings of this test, and the caller's GRPC_THREADS and GRPC_EXPERIMENTS."""
+        """Only the settings of this test, and the caller's GRPC_THREADS and GRPC_EXPERIMENTS. A key that the test
+        sets to "" is left out, because the server refuses an empty one."""
         kept = {key: os.environ[key] for key in ("PATH", "HOME", "GRPC_THREADS", "GRPC_EXPERIMENTS")
                 if key in os.environ}
         return {**kept, **SANITIZERS, "DATA_DIR": str(self.data_dir),
-                **{name: str(value) for name, value in self.settings.items()}}
+                **{name: str(value) for name, value in self.settings.items()
+                   if value != "" or not name.endswith(("_KEY", "_KEY_FILE")) or name.startswith("AWS_")}}
 
     def launch(self, *arguments, under=()):
         """Runs it without waiting. `under`: a command to put before it, such as strace -D."""
