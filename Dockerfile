@@ -48,7 +48,8 @@ COPY deploy/etcd.sh /usr/local/bin/etcd
 # All programs start, so no library is missing.
 RUN etcd --version && phalanx-etcd --version && phalanx version
 VOLUME /data
-EXPOSE 9000 8080 7946/udp
+# `fly launch` may publish the first port, so that must not be the one with the data.
+EXPOSE 8080 9000 7946/udp
 STOPSIGNAL SIGTERM
 # Bootstrap and elections are no illness: it is healthy while the process is sound.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=10s --retries=3 CMD ["/usr/local/bin/health.sh"]

@@ -2,8 +2,10 @@
 #include "base/address.h"
 #include "base/text.h"
 #include "os/logger.h"
+#include "os/perimeter.h"
 #include "rpc/services.h"
 #include "server/internal.h"
+#include "server/protections.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -19,6 +21,36 @@
 
 _Static_assert(SETTINGS_LISTENERS_MAX <= RPC_LISTENERS_MAX, "the server takes every listener");
 
+static void add_host(struct perimeter_hosts *hosts, const char *text) {
+    struct address address;
+    if (address_split(text, &address))
+        perimeter_hosts_add(hosts, ip_parse(address.host));
+}
+
+static struct perimeter *make_perimeter(const struct settings *settings) {
+    const char *text = settings->trusted_networks;
+    struct networks networks;
+    struct perimeter_hosts hosts = {0};
+    CHECK(networks_parse(text[0] != '\0' ? text : "private", &networks)); /* by its rule */
+    struct perimeter *perimeter = perimeter_new(&networks);
+    add_host(&hosts, settings->advertise_address);
+    add_host(&hosts, settings->advertise_peer_address);
+    for (size_t i = 0; i < settings->peer_count; i++)
+        add_host(&hosts, settings->peers_list[i].address);
+    perimeter_set_hosts(perimeter, PERIMETER_SETTINGS, &hosts);
+    return perimeter;
+}
+
+/* etcd's flags listen on loopback unless they ask for more, and then they mean it. */
+static bool follows_etcd(const struct settings *settings) {
+    return settings->is_etcd && settings->trusted_networks[0] == '\0';
+}
+
+static bool has_public_metrics(const struct settings *settings) {
+    return follows_etcd(settings) ||
+           (protections_of(settings, false).on >> NODE_CLIENT_CERTIFICATES & 1);
+}
+
 static struct rpc_listener_config listener_config(const struct server *s,
                                                   const struct settings_listener *listener) {
     enum credentials_use use =
@@ -27,6 +59,11 @@ static struct rpc_listener_config listener_config(const struct server *s,
         .address = listener->address,
         .credentials = listener->has_tls ? s->credentials->of[use] : NULL,
         .has_plaintext = listener->has_plaintext,
+        .needs_certificate = use == CREDENTIALS_PEERS
+                                 ? protections_verify_peers(s->settings)
+                                 : settings_client_tls(s->settings).needs_certificate,
+        .is_public =
+            listener->services == SETTINGS_SERVES_METRICS && has_public_metrics(s->settings),
     };
     CHECK(config.credentials != NULL || !listener->has_tls); /* by the settings' rules */
     if (use == CREDENTIALS_CLIENTS) {
@@ -53,6 +90,7 @@ static enum status bind_rpc(struct server *s) {
         .txn_ops_max = (size_t)s->settings->txn_ops_max,
         .slow_request_us = s->settings->slow_request_us,
         .auth = s->auth,
+        .perimeter = follows_etcd(s->settings) ? NULL : s->perimeter,
         .starting_ms = s->settings->is_etcd ? STARTING_MS : 0,
         .leaderless_ms = LEADERLESS_ELECTIONS * settings_election_ms(s->settings),
     };
@@ -106,6 +144,8 @@ static enum status bind_debug(struct server *s) {
     snprintf(history_path, sizeof history_path, "%s/history", s->settings->data_dir);
     struct debug_server_config config = {
         .address = has_debug_port(s->settings) ? s->settings->debug_address : NULL,
+        .perimeter = s->perimeter,
+        .has_public_metrics = has_public_metrics(s->settings),
         .is_probes_only = !s->settings->has_debug_pages,
         .region = s->settings->node_region,
         .hosts = hosts,
@@ -125,8 +165,8 @@ static char *print_metrics(void *context, size_t *ret_len) {
     return debug_print_metrics(((struct server *)context)->debug, ret_len);
 }
 
-/* phalanx-etcd has no fixed debug port unless one is set, so the metrics URL has those pages. */
-static bool has_debug_pages(const struct settings *settings, unsigned services) {
+/* phalanx-etcd has no fixed debug port unless one is set, so the metrics URL has its probes. */
+static bool has_native_probes(const struct settings *settings, unsigned services) {
     return services == SETTINGS_SERVES_METRICS && settings->is_etcd &&
            strcmp(settings->debug_address, "localhost:0") == 0;
 }
@@ -138,11 +178,14 @@ static void serve_http(struct server *s, size_t index) {
         .credentials = listener_config(s, listener).credentials,
         .has_json = has_clients && s->settings->has_gateway,
         .has_grpc = listener->services & SETTINGS_SERVES_GRPC,
-        .has_debug_pages = has_debug_pages(s->settings, listener->services),
+        .has_native_probes = has_native_probes(s->settings, listener->services),
         .hosts = has_clients ? s->settings->http_hosts : "",
     };
-    const struct rpc_http_handlers handlers = {gateway_add_listener(s->gateway, &config),
-                                               gateway_take};
+    const struct rpc_http_handlers handlers = {
+        .context = gateway_add_listener(s->gateway, &config),
+        .on_connection = gateway_take,
+        .is_for_refusals = !(listener->services & (SETTINGS_SERVES_HTTP | SETTINGS_SERVES_METRICS)),
+    };
     rpc_server_handle_http(s->rpc, index, &handlers);
 }
 
@@ -159,7 +202,7 @@ static void make_gateway(struct server *s) {
         .print_metrics = print_metrics,
     });
     for (size_t i = 0; i < s->settings->listener_count; i++)
-        if (s->settings->listeners[i].services & (SETTINGS_SERVES_HTTP | SETTINGS_SERVES_METRICS))
+        if (s->settings->listeners[i].services != SETTINGS_SERVES_PEERS)
             serve_http(s, i);
 }
 
@@ -211,6 +254,7 @@ static void find_addresses(struct server *s) {
 }
 
 enum status server__listen(struct server *s) {
+    s->perimeter = make_perimeter(s->settings);
     enum status status = bind_rpc(s);
     if (status == STATUS_OK)
         status = bind_debug(s);

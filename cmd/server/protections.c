@@ -46,6 +46,11 @@ struct node_protections protections_of(const struct settings *settings, bool has
     return protections;
 }
 
+bool protections_verify_peers(const struct settings *settings) {
+    return has_only_tls(settings, SETTINGS_SERVES_PEERS) &&
+           settings_peer_tls(settings).needs_certificate && !settings->has_unverified_peers;
+}
+
 /* ---- Across restarts ------------------------------------------------------------------------- */
 
 static bool has(uint32_t protections, enum node_protection protection) {
@@ -112,9 +117,7 @@ void protections_remember(const struct settings *s, struct node_report *report) 
         {node_protection_name(NODE_DASHBOARD_PROTECTION),
          has(protections_of(s, true).on, NODE_DASHBOARD_PROTECTION), is_key_optional || s->is_etcd},
         {"node_admission", settings_is_guarded(s), lists_none},
-        {"peer_certificates",
-         has(now.on, NODE_PEER_TLS) && peer.needs_certificate && !s->has_unverified_peers,
-         is_key_optional},
+        {"peer_certificates", protections_verify_peers(s), is_key_optional},
         /* A cluster key replaces the next four. */
         {"client_crl", s->tls_crl[0] != '\0', has_key},
         {"client_names", s->tls_client_hosts[0] != '\0', has_key},

@@ -9,6 +9,9 @@
 /* A protection counts as on only if no listener lets a client or a node bypass it. */
 struct node_protections protections_of(const struct settings *settings, bool has_authentication);
 
+/* Whether every node that connects has to show a certificate that is verified. */
+bool protections_verify_peers(const struct settings *settings);
+
 /* Compares the settings with the protections that the data directory has recorded.
  *
  * STATUS_INVALID  the node had a cluster key, and would now serve without mutual TLS. */

@@ -1,4 +1,6 @@
 /* Creates the modules of a node, each after those that it depends on. */
+#include "base/address.h"
+#include "base/networks.h"
 #include "os/logger.h"
 #include "server/internal.h"
 #include "server/protections.h"
@@ -127,6 +129,7 @@ static enum status start_peers(struct server *s) {
         .members = s->summary.configuration,
         .last_index = s->summary.last_index,
         .keys = &s->credentials->keyring->gossip,
+        .perimeter = s->perimeter,
         .is_guarded = settings_is_guarded(s->settings),
         .election_ms = settings_election_ms(s->settings),
         .log = s->log,
@@ -135,6 +138,14 @@ static enum status start_peers(struct server *s) {
         .handlers = server__peers_handlers(s),
     };
     return peers_new(&config, &s->peers);
+}
+
+static bool advertises_loopback(const struct server *s) {
+    struct address address;
+    if (!address_split(server__peer_address(s), &address))
+        return false;
+    const struct ip ip = ip_parse(address.host);
+    return ip_is_loopback(&ip) || strcmp(address.host, "localhost") == 0;
 }
 
 static enum status start_discovery(struct server *s) {
@@ -147,6 +158,9 @@ static enum status start_discovery(struct server *s) {
         .port_count = settings_gossips_here(settings) ? SEED_PORTS : 1,
         .tick_ms = settings->tick_ms,
         .region = settings->node_region,
+        .perimeter = s->perimeter,
+        .has_certified_nodes = protections_verify_peers(settings),
+        .is_local = advertises_loopback(s),
         .keys = &s->credentials->keyring->gossip,
         .name_servers = settings->discovery_servers,
         .names = names,

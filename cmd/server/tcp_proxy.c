@@ -3,9 +3,11 @@
 #include "base/address.h"
 #include "os/exit_status.h"
 #include "os/logger.h"
+#include "os/perimeter.h"
 #include "os/process.h"
 #include "os/signals.h"
 #include "os/thread.h"
+#include "server/settings/tidy.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -27,6 +29,7 @@
 
 static struct address endpoints[MEMBERS_MAX];
 static size_t endpoint_count;
+static struct perimeter *perimeter;
 static atomic_size_t turn, connection_count;
 
 /* ---- Sockets --------------------------------------------------------------------------------- */
@@ -128,11 +131,22 @@ static void *serve(void *context) {
     return NULL;
 }
 
+/* The members see only the proxy's address, so the proxy has to judge its callers itself. */
+static bool refuse_stranger(int client) {
+    const struct ip caller = perimeter_caller_of(client);
+    if (perimeter_has(perimeter, &caller))
+        return false;
+    perimeter_log_refusal("proxy", &caller, "TRUSTED_NETWORKS does not list it");
+    return true;
+}
+
 static void accept_one(int listener) {
     pthread_t thread;
     int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     if (client < 0) {
         (void)poll(NULL, 0, ACCEPT_RETRY_MS); /* file descriptors may be exhausted */
+    } else if (refuse_stranger(client)) {
+        close(client);
     } else if (atomic_fetch_add(&connection_count, 1) < CONNECTIONS_MAX &&
                thread_try_start("proxy-up", serve, (void *)(intptr_t)client, &thread) ==
                    STATUS_OK) {
@@ -176,6 +190,17 @@ static bool read_arguments(int argc, char **argv, struct address *ret_listened) 
            address_split(listened, ret_listened);
 }
 
+/* Without the variable, --listen-addr alone decides, as in etcd. */
+static bool read_networks(struct networks *ret_networks) {
+    const char *variable = getenv("TRUSTED_NETWORKS");
+    char *text = strdup(variable ? variable : "");
+    CHECK(text != NULL);
+    settings__tidy(text, false);
+    bool is_valid = networks_parse(text[0] != '\0' ? text : "all", ret_networks);
+    free(text);
+    return is_valid;
+}
+
 static void on_stop(void *context) {
     (void)context;
     _exit(SERVER_EXIT_STOPPED);
@@ -192,6 +217,12 @@ int tcp_proxy_run(int argc, char **argv) {
         fputs(USAGE, stderr);
         return SERVER_EXIT_SETTINGS;
     }
+    struct networks networks;
+    if (!read_networks(&networks)) {
+        fputs("phalanx-etcd: TRUSTED_NETWORKS must be " NETWORKS_ALLOWED "\n", stderr);
+        return SERVER_EXIT_SETTINGS;
+    }
+    perimeter = perimeter_new(&networks);
     signals_start();
     signals_attach(&handlers);
     (void)process_raise_files(OPEN_FILES_MAX); /* if it fails, the old limit stays */

@@ -187,13 +187,18 @@ enum debug_level { DEBUG_INFO, DEBUG_WARN, DEBUG_ERROR };
 #define DEBUG_EVENT_BYTES_MAX ((size_t)256)
 
 /* Borrowed for the call to debug_server_new(); `context` until debug_server_free(). */
+struct perimeter; /* os/perimeter.h */
+
 struct debug_server_config {
     /* host:port; "[::]:8080" is dual-stack; port 0: a free one. NULL: only debug_submit(). */
     const char *address;
-    bool is_probes_only; /* on that port, all but the probes and /metrics is 403 */
-    bool shows_keys;     /* on that port too, and not only to debug_submit() */
-    const char *region;  /* NODE_REGION; may be empty */
-    const char *hosts;   /* names by which browsers may call, with commas; NULL: none */
+    /* Others get only the probes on that port. Borrowed. NULL: every address is served. */
+    struct perimeter *perimeter;
+    bool has_public_metrics; /* they also get /metrics, as they do under authentication */
+    bool is_probes_only;     /* on that port, all but the probes and /metrics is 403 */
+    bool shows_keys;         /* on that port too, and not only to debug_submit() */
+    const char *region;      /* NODE_REGION; may be empty */
+    const char *hosts;       /* names by which browsers may call, with commas; NULL: none */
     /* The file that keeps the history and the timeline; NULL: they end with the process. */
     const char *history_path;
     /* Copy what is published. On any of the room's threads, at any time: must not wait. */

@@ -11,6 +11,7 @@
 #include "os/clock.h"
 
 #include "os/logger.h"
+#include "os/perimeter.h"
 #include "version.h"
 
 #include <stdio.h>
@@ -251,6 +252,35 @@ static bool refuse(const struct debug_server *server, struct http_exchange *exch
     return true;
 }
 
+#define STRANGER_TEXT \
+    "this port has no login, so it serves only its probes outside trusted networks: run `phalanx " \
+    "dashboard`, or add the address to TRUSTED_NETWORKS"
+
+static bool has_public_metrics(const struct debug_server_config *config) {
+    struct node_report report;
+    config->read_report(config->context, &report);
+    return config->has_public_metrics || (report.protections.on >> NODE_AUTHENTICATION & 1);
+}
+
+static bool refuse_stranger(const struct debug_server *server, struct http_exchange *exchange,
+                            const struct page *page) {
+    struct perimeter *perimeter = server->config.perimeter;
+    if (!perimeter || http_is_submitted(exchange) || (page && page->probe != ALWAYS_OK))
+        return false;
+    char text[IP_TEXT_BYTES];
+    const char *client = http_client(exchange), *authority = http_header(exchange, "Host");
+    snprintf(text, sizeof text, "%.*s", (int)strcspn(client, "%"), client); /* without its zone */
+    const struct ip caller = ip_parse(text);
+    const struct ip host = ip_of_authority(bytes_of_text(authority ? authority : ""));
+    bool is_forwarded = perimeter_is_forwarded(perimeter, &caller, &host);
+    if ((perimeter_has(perimeter, &caller) && !is_forwarded) ||
+        (page && page->is_for_probes && has_public_metrics(&server->config)))
+        return false;
+    perimeter_log_refusal("debug", is_forwarded ? &host : &caller, STRANGER_TEXT);
+    http_respond_text(exchange, 403, STRANGER_TEXT "\n");
+    return true;
+}
+
 static void on_request(void *context, struct http_exchange *exchange) {
     struct debug_server *server = context;
     const char *path = http_path(exchange);
@@ -259,7 +289,8 @@ static void on_request(void *context, struct http_exchange *exchange) {
     bool has_keys = shows_keys(server, http_is_submitted(exchange));
     if (strcmp(path, HTTP_OK_TO_STOP_PATH) == 0)
         debug__http_send_ok_to_stop(exchange, &server->config);
-    else if (!(page && page->is_for_probes) && refuse(server, exchange))
+    else if (refuse_stranger(server, exchange, page) ||
+             (!(page && page->is_for_probes) && refuse(server, exchange)))
         return;
     else if (strcmp(path, STREAM_PATH) == 0)
         (http_is_submitted(exchange) ? send_events : send_stream)(server, exchange);

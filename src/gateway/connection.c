@@ -20,6 +20,9 @@
  * client still sends is dropped for this long. */
 #define LINGER_MS 2000
 
+/* A stranger has this long to send a request and read its refusal. */
+#define REFUSED_MS 5000
+
 /* Limit on unsent bytes in the kernel. With megabytes queued, a slow reader would look stalled. */
 #define UNSENT_BYTES_MAX (128 * 1024)
 
@@ -103,6 +106,8 @@ void gateway__connection_break(struct gateway__connection *connection) {
 void gateway__connection_check_timeouts(struct gateway__connection *connection) {
     uint64_t now_ms = connection->gateway->now_ms;
     struct gateway__request *request;
+    if (connection->refused_until_ms != 0 && now_ms >= connection->refused_until_ms)
+        gateway__connection_break(connection);
     LIST_FOREACH (request, &connection->requests, link)
         gateway__request_check_timeout(request);
     if (!LIST_EMPTY(&connection->requests) &&
@@ -138,8 +143,8 @@ static void run(struct gateway__task *task) {
     struct gateway__connection *connection = CONTAINER_OF(task, struct gateway__connection, task);
     if (!connection->is_broken)
         step(connection);
-    bool may_linger =
-        connection->listener != NULL && !connection->has_read_all && !connection->is_draining;
+    bool may_linger = connection->listener != NULL && !connection->has_read_all &&
+                      (!connection->is_draining || connection->refused_until_ms != 0);
     if (connection->is_broken || (connection->is_shut_down && !may_linger))
         connection_free(connection);
 }
@@ -217,6 +222,8 @@ void gateway__connection_accept(struct gateway_listener *listener, int fd, bool 
         gateway__connection_new(listener->gateway, fd, &undecided, NULL);
     connection->listener = &listener->config;
     connection->client = rpc_client_of_socket(fd);
+    if (rpc_client_is_refused(connection->client))
+        connection->refused_until_ms = listener->gateway->now_ms + REFUSED_MS;
     listener->gateway->client_count++;
     find_host(connection);
     set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, UNSENT_BYTES_MAX);

@@ -38,8 +38,9 @@ struct gateway__connection {
     struct gateway__buffer in;
     struct gateway__buffer out;
 
-    uint64_t active_at_ms; /* when data was last sent, or a request had nothing to send */
-    uint64_t heard_at_ms;  /* when data was last received */
+    uint64_t active_at_ms;     /* when data was last sent, or a request had nothing to send */
+    uint64_t heard_at_ms;      /* when data was last received */
+    uint64_t refused_until_ms; /* a stranger is disconnected at this time; 0: it is none */
     bool is_readable;
     bool has_hung_up;  /* the other side sends no more */
     bool has_read_all; /* the other side has hung up, and all its data was read into `in` */

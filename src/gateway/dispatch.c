@@ -1,6 +1,7 @@
 /* Chooses a request's handler by its path and its listener, and serves the simple pages. */
 #include "gateway/request.h"
 #include "gateway/routes.h"
+#include "rpc/server/in_process.h"
 #include "rpc/server/server.h"
 
 #include <arpa/inet.h>
@@ -131,12 +132,25 @@ static void choose_page(struct gateway__request *request) {
         request->handler = gateway__serve_checks;
 }
 
+/* It compares the path as it was sent, because that is what the tunnel passes on. */
+static bool is_native_probe(const struct gateway__request *request) {
+    static const char *const paths[] = {"/ready", "/ready-or-new", "/ok-to-stop"};
+    const char *target = gateway__header(request, ":path");
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        const char *rest = gateway__after(target, paths[i]);
+        if (rest != NULL && (rest[0] == '\0' || rest[0] == '?'))
+            return true;
+    }
+    return false;
+}
+
 static void dispatch_page(struct gateway__request *request) {
     bool is_read = gateway__has_verb(request, "GET") || gateway__has_verb(request, "HEAD");
     choose_page(request);
     request->is_websocket = false;
     request->is_tunnel = request->handler == NULL && is_read && request->stream_id == 0 &&
-                         request->connection->listener->has_debug_pages;
+                         request->connection->listener->has_native_probes &&
+                         is_native_probe(request);
     if (request->handler == NULL && !request->is_tunnel) {
         gateway__respond_text(request, 404, "404 page not found\n");
     } else if (!is_read) {
@@ -193,6 +207,28 @@ static bool has_memory(struct gateway__request *request) {
     return false;
 }
 
+/* A refused connection ends, so that its client is judged anew when it tries again. */
+static bool refuse_stranger(struct gateway__request *request) {
+    struct gateway__connection *connection = request->connection;
+    enum rpc_code code;
+    const char *reason = rpc_client_refusal(request->gateway->config.server, connection->client,
+                                            bytes_of_text(authority_of(request)), &code);
+    if (reason == NULL)
+        return false;
+    if (is_grpc(request)) {
+        gateway__begin_stream(request, 200, GATEWAY__GRPC);
+        gateway__fields_add_number(&request->response.headers, "grpc-status", code);
+        gateway__fields_add(&request->response.headers, "grpc-message", reason);
+        request->response.is_complete = true;
+    } else {
+        gateway__respond_error(request, code, reason);
+    }
+    request->is_websocket = false;
+    if (connection->refused_until_ms != 0)
+        gateway__connection_drain(connection);
+    return true;
+}
+
 void gateway__dispatch(struct gateway__request *request) {
     const struct gateway_listener_config *listener = request->connection->listener;
     const char *length = gateway__header(request, "content-length");
@@ -201,6 +237,8 @@ void gateway__dispatch(struct gateway__request *request) {
     gateway__request_schedule(request);
     if (request->stream_id != 0 && !has_memory(request))
         request->is_aborted = true; /* the number of connections bounds the other protocols */
+    else if (refuse_stranger(request))
+        return;
     else if (listener->has_grpc && is_grpc(request))
         request->handler = gateway__serve_grpc;
     else if (!has_allowed_host(request))

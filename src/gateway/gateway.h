@@ -32,7 +32,7 @@ struct gateway_config {
     uint32_t streams_max;      /* on one HTTP/2 connection; 0: the default */
     uint64_t keepalive_ms;     /* these two as in rpc_listener_config, but 0: no pings */
     uint64_t keepalive_timeout_ms;
-    uint16_t debug_port; /* of the debug server on 127.0.0.1, for `has_debug_pages` */
+    uint16_t debug_port; /* of the debug server on 127.0.0.1, for `has_native_probes` */
     void *context;
     /* Copy what is published. Must not wait, like the next. */
     void (*read_status)(void *context, struct node_status *ret_status);
@@ -45,8 +45,8 @@ struct gateway_listener_config {
     struct rpc_credentials *credentials; /* NULL: it has no TLS */
     bool has_json;
     bool has_grpc;
-    bool has_debug_pages; /* all other paths go to the debug server */
-    const char *hosts;    /* Host headers allowed without TLS, with commas; empty: all */
+    bool has_native_probes; /* /ready, /ready-or-new and /ok-to-stop go to the debug server */
+    const char *hosts;      /* Host headers allowed without TLS, with commas; empty: all */
 };
 
 /* Starts the gateway's thread. Never NULL. */

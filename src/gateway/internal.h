@@ -4,7 +4,7 @@
  *   http1.c, http2.c, websocket.c    protocols: turn bytes into requests, and responses into bytes
  *   request.c, dispatch.c            a request, and the choice of its handler
  *   body.c                           the memory of request bodies
- *   methods.c, relay.c, health.c     handlers: JSON, gRPC, probes; tunnel.c for the debug pages
+ *   methods.c, relay.c, health.c     handlers: JSON, gRPC, probes; tunnel.c for native probes
  *   call.c                           calls of the gRPC server
  *
  * Everything runs on the thread of loop.c and never waits. The layers do not call back into each

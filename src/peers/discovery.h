@@ -43,8 +43,13 @@ struct discovery_config {
     uint16_t port_count; /* tries so many ports from bind_port on, takes the first free one */
     uint64_t tick_ms;
     const char *region;
-    struct live_keys *keys;       /* borrowed; may be NULL */
-    const char *name_servers;     /* DISCOVERY_SERVER */
+    /* Who may gossip without a key. It also learns where the seeds and the nodes are. Borrowed;
+     * NULL: everybody may. */
+    struct perimeter *perimeter;
+    bool has_certified_nodes; /* nodes need a certificate to connect, so everybody may gossip */
+    bool is_local;            /* this node advertises loopback, and gossips only within its host */
+    struct live_keys *keys;   /* borrowed; may be NULL */
+    const char *name_servers; /* DISCOVERY_SERVER */
     const struct dns_name *names; /* looked up repeatedly; copied */
     size_t name_count;
     const struct gossip_address *seeds; /* addresses that need no look-up; copied */

@@ -4,6 +4,7 @@
 #include "os/clock.h"
 #include "os/logger.h"
 #include "peers/internal.h"
+#include "peers/known_hosts.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,6 +56,7 @@ enum status peers_new(const struct peers_config *config, struct peers **ret_peer
         free(peers);
         return status;
     }
+    peers__known_hosts_tell(peers);
     *ret_peers = peers;
     return STATUS_OK;
 }
@@ -132,6 +134,7 @@ void peers_tend(struct peers *peers) {
             follow(peer);
     }
     peers__found_tend(peers);
+    peers__known_hosts_tell(peers);
     peers__lost_tend(peers);
     peers__notes_retry(peers);
     peers__notes_tend(peers);

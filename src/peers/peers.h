@@ -77,6 +77,8 @@ struct peers_handlers {
     void (*on_copy)(void *context, const char *witness, bool is_running);
 };
 
+struct perimeter; /* os/perimeter.h */
+
 struct peers_config {
     const struct kv_identity *identity; /* borrowed; its cluster id may change: peers_join() */
     const char *label;                  /* CLUSTER; borrowed, like the texts below */
@@ -89,6 +91,7 @@ struct peers_config {
     struct raft_configuration members;   /* the newest in the log; count 0: none */
     raft_index last_index;               /* of the log at this start */
     struct live_keys *keys;              /* GOSSIP_KEY: nodes without it are refused */
+    struct perimeter *perimeter;         /* borrowed; learns where the members are; may be NULL */
     bool is_guarded;                     /* a key or TLS_NAME keeps strangers away */
     bool may_adopt_label;            /* CLUSTER is not set: may take a bootstrapped node's label */
     bool has_stored_label;           /* else it takes the label of the other members */

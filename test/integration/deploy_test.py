@@ -117,7 +117,7 @@ def the_image_agrees_with_the_server(story):
     bases = [rest for word, rest in said if word == "ARG" and rest.startswith(("BASE=", "MICROMAMBA="))]
     expect(len(bases) == 2 and all(re.search("@sha256:[0-9a-f]{64}$", base) for base in bases), bases)
     last = dict(said[:said.index(("FROM", "${BASE} AS etcd-tools"))])  # the last of each
-    ports = f"{port_of(usual['GRPC_ADDR'])} {port_of(usual['DEBUG_ADDR'])} {usual['BIND_PORT']}/udp"
+    ports = f"{port_of(usual['DEBUG_ADDR'])} {port_of(usual['GRPC_ADDR'])} {usual['BIND_PORT']}/udp"
     expect(last["EXPOSE"] == ports, last["EXPOSE"])
     expect(last["VOLUME"] == usual["DATA_DIR"], last["VOLUME"])
     expect(last["STOPSIGNAL"] == "SIGTERM")

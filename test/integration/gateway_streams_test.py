@@ -133,12 +133,13 @@ def odd_requests_get_a_response_and_disturb_no_stream(story):
 
 
 @test
-def the_metrics_url_of_phalanx_etcd_has_the_debug_pages(story):
+def the_metrics_url_of_phalanx_etcd_has_the_probes_but_no_debug_page(story):
     node = Node(story)
     wait_until(lambda: request(node.metrics_port, "/ready")[0] == 200, 10, "/ready")
-    expect(json.loads(request(node.metrics_port, "/debug/status")[1])["node_id"] == "default")
-    expect(request(node.metrics_port, "/debug/status", Host="rebound.test")[0] == 421)
-    expect(request(node.port, "/debug/status")[0] == 404)
+    expect(request(node.metrics_port, "/ok-to-stop?node=default")[0] == 409)
+    for path in ("/", "/debug/status", "/debug/log", "/debug/events", "/ready/../debug/log"):
+        expect(request(node.metrics_port, path)[0] == 404, path)
+    expect(request(node.port, "/ready")[0] == 404)
 
 
 if __name__ == "__main__":

@@ -3,8 +3,10 @@
 #define PHALANX_RPC_SERVER_IN_PROCESS_H
 
 #include "admission/admission.h"
+#include "rpc/rpc.h"
 
 struct rpc_call;
+struct rpc_server;
 
 /* Metadata about the real client, which the server trusts on these connections only: its address,
  * and the common name of its verified certificate. */
@@ -18,6 +20,13 @@ struct rpc_call;
 
 /* The client on an accepted connection; 0 for -1. Any thread. */
 admission_client rpc_client_of_socket(int fd);
+
+/* Why a request of this client to the host `authority` is refused for its address, as a static
+ * text. NULL: it is not. Any thread. */
+const char *rpc_client_refusal(struct rpc_server *server, admission_client client,
+                               struct bytes authority, enum rpc_code *ret_code);
+/* Whether the gateway got this client's connection only to tell it that. */
+bool rpc_client_is_refused(admission_client client);
 
 /* The user agent of calls whose responses become JSON. */
 #define RPC_JSON_USER_AGENT "phalanx-gateway"

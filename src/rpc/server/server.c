@@ -40,6 +40,7 @@ static void start_shard(struct rpc__shard *shard) {
 static void init_fields(struct rpc_server *server, const struct rpc_server_config *config) {
     server->handlers = config->handlers;
     server->auth = config->auth;
+    server->perimeter = config->perimeter;
     server->user_bytes = config->user_bytes;
     server->message_user_bytes = config->message_user_bytes;
     server->leaderless_ms = config->leaderless_ms;

@@ -140,7 +140,11 @@ struct rpc__port {
     struct rpc_server *server;
     struct rpc__listener *listener;
     struct rpc_http_handlers http;
-    bool has_scheme[2]; /* in all arrays, index 0 is plaintext and 1 is TLS */
+    bool needs_certificate; /* these two as in its config */
+    bool is_public;
+    uint64_t explained_at_s; /* screening.c, on the listener's thread: the last refusal, */
+    size_t explained_count;  /* and how many that second has had */
+    bool has_scheme[2];      /* in all arrays, index 0 is plaintext and 1 is TLS */
     struct rpc__endpoint *endpoints[2];
     struct rpc__endpoint *bulk_endpoints[2];
 };
@@ -148,6 +152,7 @@ struct rpc__port {
 struct rpc_server {
     struct rpc_handlers handlers;
     struct auth *auth;              /* NULL: nobody logs in here */
+    struct perimeter *perimeter;    /* NULL: every address is served */
     _Atomic uint64_t users_version; /* counts rpc_server_users_changed() */
     atomic_bool was_serving;        /* it has been ready since the start */
     atomic_bool knows_users;        /* the state machine has decided a permission since the start */

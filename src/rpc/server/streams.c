@@ -1,6 +1,7 @@
 #include "rpc/server/streams.h"
 
 #include "os/clock.h"
+#include "rpc/server/screening.h"
 #include "rpc/server/send.h"
 #include "rpc/server/stream_state.h"
 
@@ -10,6 +11,8 @@
 static void tell_streams(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, users_changed);
     struct rpc__stream *stream;
+    if (queue == queue->server->queues) /* only now, so that `auth disable` gets its response */
+        rpc__close_strangers(queue->server);
     LIST_FOREACH (stream, &queue->streams, place)
         rpc__stream_tell_users_changed(stream);
 }
