@@ -1,9 +1,10 @@
-"""The CPU time of `phalanx mirror` for one changed key, with a small and a large prefix, and the time until
-many mirrors confirm a push."""
+"""The CPU time of `phalanx mirror` for one changed key, with a small and a large prefix, the duration of a first
+mirror beside rsync, and the time until many mirrors confirm a push."""
 
 import contextlib
 import json
 import pathlib
+import shutil
 import statistics
 import subprocess
 import tempfile
@@ -15,6 +16,10 @@ SIZES = 2000, 20000
 ROUNDS = 15
 GOAL_MS = 10
 RATIO_MAX = 2
+
+FIRST_FILES = 5000
+FIRST_ROUNDS = 5
+RSYNC_RATIO_MAX = 2
 
 HOSTS = 200
 PUSHES = 5
@@ -45,6 +50,33 @@ def change_ms(programs, server, keys):
             return (cpu_ms(mirror) - before_ms) / len(changes)
         finally:
             mirror.terminate()
+
+
+def duration_s(*commands):
+    started_at = time.monotonic()
+    for command in commands:
+        subprocess.run(command, check=True)
+    return time.monotonic() - started_at
+
+
+def measure_first(programs, server, results):
+    """Both write to /var/tmp, because /tmp may be in memory, where a sync costs nothing."""
+    if not shutil.which("rsync"):
+        print("bench: mirror: the first mirror is not measured, because rsync is not installed", flush=True)
+        return
+    cli(programs, server, "import", "-", "-timeout", "60s",
+        text="".join(f"first/{i // 100}/{i}\t{i:01000}\n" for i in range(FIRST_FILES)))
+    mirror = [programs.bin / "phalanx", "mirror", "-addr", server.address, "-timeout", "60s", "-once", "first/"]
+    rounds = []
+    for _ in range(FIRST_ROUNDS):
+        with tempfile.TemporaryDirectory(dir="/var/tmp") as out:
+            rsync, sync = ["rsync", "-a", "--exclude=.*", f"{out}/mirror/", f"{out}/copy"], ["sync", "-f", out]
+            duration_s(sync)  # the previous round's deletes count for neither
+            rounds.append((duration_s([*mirror, f"{out}/mirror"], sync), duration_s(rsync, sync)))
+    mirror_s, rsync_s = map(statistics.median, zip(*rounds, strict=True))
+    results.add("first_mirror", files=FIRST_FILES, mirror_s=mirror_s, rsync_s=rsync_s)
+    print(f"bench: mirror: the first {FIRST_FILES} files take {mirror_s:.2f} s: {mirror_s / rsync_s:.1f} times as long "
+          f"as rsync with one sync (goal: at most {RSYNC_RATIO_MAX})", flush=True)
 
 
 def confirmations(programs, server, folder):
@@ -87,6 +119,7 @@ def measure(programs, results):
     with programs.phalanx("mirror") as server:
         server.wait_until_open()
         small_ms, large_ms = (change_ms(programs, server, keys) for keys in SIZES)
+        measure_first(programs, server, results)
     results.add("mirror", keys=SIZES[1], cpu_ms=large_ms, tenth_cpu_ms=small_ms)
     print(f"bench: mirror: {small_ms:.1f} ms of CPU per change at {SIZES[0]} keys, {large_ms:.1f} ms at {SIZES[1]}: "
           f"{large_ms / small_ms:.1f} times as long (goal: at most {RATIO_MAX}, and under {GOAL_MS} ms)", flush=True)
