@@ -21,7 +21,8 @@ static void check_choice(unsigned chosen) {
         else if (is_chosen && first == revision + 1)
             first = revision;
         for (uint64_t copy = 0; copy < 6; copy++) /* three keys, and each change twice */
-            cli_timeline_add(&timeline, (struct cli_moment){copy % 3, revision, is_chosen, true});
+            cli_timeline_add(&timeline,
+                             (struct cli_moment){copy % 3, revision, is_chosen, .is_put = true});
     }
     cli_timeline_sort(&timeline);
     for (int64_t revision = 0; revision < REVISIONS; revision++) {
