@@ -11,6 +11,9 @@
 /* Limit on the addresses from each source. Further ones are ignored. */
 #define PERIMETER_HOSTS_MAX ((size_t)512)
 
+/* How the refusal of a client begins. */
+#define PERIMETER_REFUSAL "this node requires neither a certificate nor a login"
+
 /* Who knows addresses of nodes. */
 enum perimeter_source {
     PERIMETER_SETTINGS, /* this node's advertised addresses, and the IP addresses in PEERS */

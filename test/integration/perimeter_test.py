@@ -127,7 +127,7 @@ def a_bare_node_refuses_public_addresses_and_says_why(story):
             status, text = fetch(f"{host}:8080", path, Host="localhost")
             expect(status == 403 and "TRUSTED_NETWORKS" in text, host, path, status)
         expect(all(fetch(f"{host}:8080", path)[0] == 200 for path in ("/health", "/ready", "/ready-or-new")))
-    for words in (["get", "a"], ["snapshot", "save", story.directory / "copy"]):
+    for words in (["get", "a"], ["health"], ["ls"], ["ls", "a"], ["snapshot", "save", story.directory / "copy"]):
         done = story.cli(*words, "-addr", f"{v4(11)}:9000")
         expect(done.status == 1 and names_the_ways_in(done.err), done)
     expect(story.cli("scan", "-addr", node.address).out == "", "a stranger has written")
@@ -255,7 +255,8 @@ def separate_listeners_are_closed_too(story):
 @test
 def phalanx_etcd_follows_its_flags_unless_trusted_networks_is_set(story):
     node = Internet(story).host(11, DEBUG_ADDR="[::]:8080")
-    flags = ("--etcd", "--listen-client-urls=http://[::]:9000", "--listen-metrics-urls=http://[::]:2381")
+    flags = ("--etcd", f"--data-dir={node.data_dir}", "--listen-client-urls=http://[::]:9000",
+             "--listen-metrics-urls=http://[::]:2381")
     launch_until_ready(node, arguments=flags)
     expect(refusal(f"{v4(11)}:9000") is None and fetch(f"{v4(11)}:2381", "/metrics")[0] == 200)
     expect(fetch(f"{v4(11)}:8080", "/debug/log")[0] == 403)
@@ -296,6 +297,21 @@ def nodes_in_peers_are_served_at_public_addresses(story):
         launch_until_ready(*nodes)
         expect(all(refusal(node.address) is None for node in nodes))
         expect(refusal(f"{hosts[min(hosts)]}:9000"))
+
+
+@test
+def every_member_follows_authentication(story):
+    internet = Internet(story)
+    peers = ",".join(f"n{number}={v4(number)}:9000" for number in (11, 12, 13))
+    nodes = [internet.host(number, PEERS=peers, INITIAL_ROOT_PASSWORD="secret") for number in (11, 12, 13)]
+    launch_until_ready(*nodes)
+    for number in (11, 12, 13):
+        done = story.cli("put", "k", "v", "-addr", f"{v4(number)}:9000", "-user", "root:secret")
+        expect(done.status == 0, done)
+    expect(story.cli("auth", "disable", "-addr", nodes[0].address, "-user", "root:secret").status == 0)
+    for number in (11, 12, 13):
+        wait_until(lambda number=number: fetch(f"{v4(number)}:9000", "/health")[0] == 403, 30, "a refusal")
+        expect(names_the_ways_in(refusal(f"{v4(number)}:9000")) and refusal(f"{private(number)}:9000") is None)
 
 
 @test

@@ -65,7 +65,7 @@ static uint64_t attempt_deadline(const struct pursuit *p, bool may_repeat) {
 static bool record(struct pursuit *p, size_t index) {
     struct cli_caller *caller = p->caller;
     p->asked = index;
-    caller->code = p->outcome.code;
+    caller->code = cli_code_of(&p->outcome);
     enum cli_remedy remedy = cli_remedy_of(&p->outcome);
     if (remedy == CLI_LOG_IN || remedy == CLI_BACK_OFF)
         p->refusal = p->outcome.code;
@@ -157,7 +157,7 @@ static enum cli_exit conclude(const struct pursuit *p, const char *command,
                               const struct cli_advice *advice, const char *more) {
     enum cli_exit end = cli_retry_exit(&p->retry);
     bool is_expected =
-        (p->caller->expected & 1U << p->outcome.code) != 0 || p->caller->was_too_large;
+        (p->caller->expected & 1U << cli_code_of(&p->outcome)) != 0 || p->caller->was_too_large;
     p->caller->expects_too_large = false;
     p->caller->expected = 0;
     p->caller->was_retried = p->sent_count > 0;

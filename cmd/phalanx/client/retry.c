@@ -1,5 +1,6 @@
 #include "phalanx/client/retry.h"
 
+#include "os/perimeter.h"
 #include "rpc/client/client.h"
 
 #include <string.h>
@@ -64,6 +65,12 @@ static const struct rule *rule_of(const struct rpc_outcome *outcome) {
 
 enum cli_remedy cli_remedy_of(const struct rpc_outcome *outcome) {
     return rule_of(outcome)->remedy;
+}
+
+enum rpc_code cli_code_of(const struct rpc_outcome *outcome) {
+    bool is_untrusted =
+        outcome->code == RPC_PERMISSION_DENIED && strstr(outcome->detail, PERIMETER_REFUSAL);
+    return is_untrusted ? RPC_UNAUTHENTICATED : outcome->code;
 }
 
 bool cli_exit_is_outage(enum cli_exit end) {

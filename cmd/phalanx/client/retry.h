@@ -17,6 +17,10 @@ enum cli_remedy {
 
 enum cli_remedy cli_remedy_of(const struct rpc_outcome *outcome);
 
+/* The code on which commands act. A refusal of the client's address counts as UNAUTHENTICATED,
+ * because commands take PERMISSION_DENIED for the cluster's verdict on a user's roles. */
+enum rpc_code cli_code_of(const struct rpc_outcome *outcome);
+
 /* Whether a request that has ended with this status found no server that could serve it. */
 bool cli_exit_is_outage(enum cli_exit end);
 

@@ -3,6 +3,7 @@
 #include "os/clock.h"
 #include "phalanx/client/messages.h"
 #include "phalanx/client/probe.h"
+#include "phalanx/client/retry.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
 
@@ -65,7 +66,7 @@ static void print(const struct cli_flags *flags, const struct examination *healt
 
 /* Whether a read was denied. An invalid token does not count: it is refused before the read. */
 static bool is_denied(const struct rpc_outcome *outcome) {
-    return outcome->code == RPC_PERMISSION_DENIED ||
+    return cli_code_of(outcome) == RPC_PERMISSION_DENIED ||
            (outcome->code == RPC_UNAUTHENTICATED && strstr(outcome->detail, "log in first"));
 }
 

@@ -9,12 +9,12 @@
 /* Limit on the refusals that each listener explains, so that strangers cannot crowd clients out. */
 #define EXPLAINED_PER_SECOND_MAX 32
 
-#define UNPROTECTED "this node requires neither a certificate nor a login"
 #define WAYS_IN "set CLUSTER_KEY, run `phalanx auth enable`, or add the address to TRUSTED_NETWORKS"
 
-static const char stranger_text[] = UNPROTECTED ", so it serves only trusted networks: " WAYS_IN;
+static const char stranger_text[] =
+    PERIMETER_REFUSAL ", so it serves only trusted networks: " WAYS_IN;
 static const char forwarded_text[] =
-    UNPROTECTED ", and was called by a public address through a proxy or NAT: " WAYS_IN;
+    PERIMETER_REFUSAL ", and was called by a public address through a proxy or NAT: " WAYS_IN;
 static const char node_text[] = "this node accepts other nodes only from trusted networks: set "
                                 "CLUSTER_KEY, or add the address to TRUSTED_NETWORKS";
 
