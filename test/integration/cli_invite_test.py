@@ -49,6 +49,10 @@ def the_file_is_private_and_serves_a_context_and_a_shell(story):
         expect(done.returncode == 0, script, done)
         return done.stdout
 
+    file.write_text("public\n")
+    file.chmod(0o644)
+    shell('! "$0" invite ann -write a >> "$1"', **team.root.variables)
+    expect(file.read_text() == "public\n" and b"ann" not in team.root.ok("user", "list"))
     shell('"$0" invite ann -write a > "$1"', **team.root.variables)
     expect(file.stat().st_mode & 0o777 == 0o600 and keyed.OLD not in file.read_text())
     expect(" ann\n" in shell('set -a; . "$1"; "$0" whoami'))

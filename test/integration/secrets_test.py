@@ -32,7 +32,7 @@ def certificate_flags(story, user):
 
 
 @test
-def keygen_makes_a_private_file_and_the_cli_warns_of_a_public_one(story):
+def keygen_makes_a_private_file_and_refuses_a_public_one(story):
     file = story.directory / "cluster.key"
 
     def shell(command):
@@ -43,7 +43,9 @@ def keygen_makes_a_private_file_and_the_cli_warns_of_a_public_one(story):
     file.chmod(0o640)
     expect(not shell('"$0" keygen >> "$1"') and file.stat().st_mode & 0o777 == 0o640, "its group may be the server's")
     file.chmod(0o644)
-    expect("every user can read" in shell('"$0" keygen >> "$1"'))
+    expect("every user can read" in shell('! "$0" keygen >> "$1"') and len(file.read_text().split()) == 2)
+    expect(not shell('"$0" keygen | cat >> "$1"') and len(file.read_text().split()) == 3)
+    file.write_text(OLD)
     done = story.cli("cert", "ann", "-dir", story.directory, PHALANX_CLUSTER_KEY_FILE=file)
     expect(done.status == 0 and done.err.count("every user can read") == 1, done)
 

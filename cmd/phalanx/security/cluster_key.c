@@ -18,7 +18,8 @@
 enum cli_exit cli_run_keygen(const struct cli_invocation *invocation) {
     char key[CLUSTER_KEY_TEXT_BYTES];
     (void)invocation;
-    cli_protect_output();
+    if (!cli_protect_output())
+        return CLI_EXIT_ERROR;
     cluster_key_generate(key);
     puts(key);
     return CLI_EXIT_OK;

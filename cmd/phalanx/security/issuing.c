@@ -28,10 +28,13 @@ uint64_t cli_certificate_expiry_s(const struct cli_flags *flags) {
 }
 
 /* `keygen > FILE` gets the umask. Restrict the file only if it is empty, and so not yet in use. */
-void cli_protect_output(void) {
+bool cli_protect_output(void) {
     struct stat info;
     if (fstat(STDOUT_FILENO, &info) != 0 || !S_ISREG(info.st_mode) || !(info.st_mode & S_IROTH))
-        return;
-    if (info.st_size > 0 || fchmod(STDOUT_FILENO, 0600) != 0)
-        cli_error("warning: every user can read the output file: restrict it with chmod 600");
+        return true;
+    if (info.st_size == 0 && fchmod(STDOUT_FILENO, 0600) == 0)
+        return true;
+    cli_error("every user can read the output file, so no secret was written: restrict it with "
+              "chmod 600, or pipe the output through `cat` to write there anyway");
+    return false;
 }

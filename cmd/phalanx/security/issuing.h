@@ -11,7 +11,8 @@ MUST_USE bool cli_signing_key_read(struct cluster_key *ret_key);
 /* When a certificate that is issued now expires, in seconds since 1970: after -ttl, if given. */
 uint64_t cli_certificate_expiry_s(const struct cli_flags *flags);
 
-/* Call it before a secret is printed. If stdout is a new file, only its owner may then read it. */
-void cli_protect_output(void);
+/* Call it before a secret is printed. If stdout is a new file, only its owner may then read it.
+ * False: it is a file that every user can still read, and a line on stderr says so. */
+MUST_USE bool cli_protect_output(void);
 
 #endif
