@@ -437,7 +437,7 @@ def completes_in_bash(story):
     expect(completions("s") == ["scan", "status", "snapshot"], completions("s"))
     expect({"save", "inspect", "restore"} <= set(completions("snapshot", "")))
     expect(completions("snapshot", "r") == ["restore"])
-    expect(completions("m") == ["mirror", "mirrors", "members", "member"], completions("m"))
+    expect(completions("m") == ["mv", "mirror", "mirrors", "members", "member"], completions("m"))
     expect({"add", "promote", "remove", "replace"} <= set(completions("member", "")))
     expect("-timeout" in completions("member", "add", "-"))
     expect("-prev-revision" in completions("put", "k", "v", "-"))
