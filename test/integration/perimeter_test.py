@@ -324,8 +324,9 @@ def only_seeds_and_members_gossip_from_public_addresses(story):
     first = launch_until_ready(*nodes)
     for node in nodes:  # members need not be seeds
         node.terminate()
-        node.settings.update(DISCOVERY_DNS="", SEEDS="127.0.0.1")
+        node.settings.update(DISCOVERY_DNS="", SEEDS=v4(11))
     launch_until_ready(*nodes)
+    first.wait_for_log("gossip discovered a node")
     stranger = internet.host(13, SEEDS=v4(11), **gossip).launch()
     wait_until(stranger.is_serving, 30, "that it listens")
     wait_until(lambda: "TRUSTED_NETWORKS" in fetch(f"{private(13)}:8080", "/ready")[1], 30, "a hint in /ready")
