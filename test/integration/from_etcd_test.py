@@ -47,7 +47,7 @@ def copies_from_a_living_store_with_leases(story):
     source.ok("put", "large", "-", stdin=os.urandom(1 << 20))
     done = target.json("import", "-source", f"http://{source.address}")
     expect((done["imported"], done["leases"]) == (3002, 1), done)
-    expect(target.ok("export") == source.ok("export"))
+    expect(target.ok("scan") == source.ok("scan"))
     expect(target.json("lease", "show", lease)["keys"] == [{"key": "leased"}])
     expect(target.json("import", "-source", source.address)["imported"] == 0, "all is there")
 
@@ -85,7 +85,7 @@ def follows_each_change_until_the_switch(story):
     source.ok("put", "last", "1")
     expect(mirror.end() == b"level with the source at its revision %d: 4 keys and 1 leases"
            % source.json("get", "last")["mod_revision"])
-    expect(target.ok("export") == source.ok("export"))
+    expect(target.ok("scan") == source.ok("scan"))
     expect(target.json("lease", "show", lease)["keys"] == [{"key": "leased"}])
 
 

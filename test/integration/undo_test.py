@@ -36,7 +36,7 @@ def lists_asks_and_skips_what_must_not_return(story):
     sh.ok("lease", "revoke", ended)
     sh.fill({"app/newer": "new", "app/twice": "new"})
     sh.ok("delete", "app/twice")
-    before = sh.json("export")
+    before = sh.json("scan")
 
     single, bulk = sh.deletes("app/")
     expect((single["count"], bulk["count"], bulk["client"]) == (1, 6, "127.0.0.1"), single, bulk)
@@ -46,7 +46,7 @@ def lists_asks_and_skips_what_must_not_return(story):
         status, out, err = sh(*words_of(bulk), stdin=reply)
         expect(status == ERROR and b"Restore 2 keys?" in err and b"restore\tapp/a\n" in out, status, out, err)
     expect(b"skip\tapp/newer\tthe key exists again" in sh.ok(*words_of(bulk), "-dry-run", "-yes"))
-    expect(sh.json("export") == before)
+    expect(sh.json("scan") == before)
 
     expect(sh(*words_of(bulk), stdin=b"y\n")[0] == OK)
     expect(sh.keys() == {"app/a": "1", "app/newer": "new", "app/service": "10.0.0.1", "apple": "other"})
@@ -84,12 +84,12 @@ def all_changes_reverts_only_keys_that_are_unchanged_since(story):
     listed = sh.deletes("app/", "-all-changes")
     expect([each["kind"] for each in listed] == ["overwritten", "created", "overwritten", "overwritten", "changed",
                                                  "overwritten", "created", "created"], listed)
-    expect(len(sh.deletes("app/")) == 1 and b"drops the lease of 2 keys" in sh("export", "-rev", "3")[2])
+    expect(len(sh.deletes("app/")) == 1 and b"drops the lease of 1 keys" in sh("export", "-rev", "3")[2])
 
-    words, before = ("undo", "app/", "-all-changes", "-revisions", "4-8"), sh.json("export")
+    words, before = ("undo", "app/", "-all-changes", "-revisions", "4-8"), sh.json("scan")
     status, out, err = sh(*words)
     expect(status == ERROR and b"delete\tapp/new\n" in out and b"Restore 4 keys and delete 1?" in err, out, err)
-    expect(sh.json("export") == before)
+    expect(sh.json("scan") == before)
     done = sh.json(*words, "-yes", "-limit", "1")
     expect((done["restored"], done["over_limit"], done["lock"], done["changed"]) == (1, 4, 1, 1), done)
     sh.ok(*words, "-yes")
@@ -369,7 +369,8 @@ def the_recipe_spares_locks_leases_and_newer_values(story):
     for warning in "2 locks or keys with a lease", "1 keys were written after", "more keys were deleted":
         expect(warning in err, err)
     status, out, err = sh("export", "-rev", str(revision - 1))
-    expect(out == b"app/a\told\napp/b\told\napp/service\t10.0.0.1\n" and b"1 locks" in err, out, err)
+    expect(out.startswith(b"app/a\told\napp/b\told\napp/service\t10.0.0.1\tlease=") and out.count(b"\n") == 3, out)
+    expect(b"1 locks" in err, err)
     sh.ok("put", "app/a", "old", "-lease", lease)
     expect(sh("export", "-before", sh.deleted_at("app/service"))[1] == b"")
 

@@ -26,7 +26,7 @@ class Operator(Shell):
         self.ok("import", stdin="".join(f"{key}\t{value}\n" for key, value in keys.items()).encode())
 
     def keys(self):
-        return dict(line.split("\t") for line in self.ok("export").decode().splitlines())
+        return dict(line.split("\t") for line in self.ok("scan").decode().splitlines())
 
     def deletes(self, prefix, *flags):
         status, out, err = self("undo", prefix, "-o", "json", *flags)
