@@ -222,6 +222,17 @@ def many_keys_take_few_round_trips(story):
 
 
 @test
+def batches_shrink_for_a_server_with_a_low_limit(story):
+    source, target = new_shell(story), new_shell(story, REQUEST_BYTES_MAX=20_000)
+    lines = b"".join(b"k/%08d\t%0100d\n" % (number, number) for number in range(3000))
+    source.ok("import", stdin=lines)
+    expect(target.ok("import", stdin=lines) == b"3000 keys\n" and drain(target) == lines)
+    target.ok("import", "-source", source.address)
+    expect(target.ok("export") == lines)
+    target.fails(ERROR, "import", stdin=b"a\t1\nb\t" + b"v" * 20_000 + b"\n", says=["after 1 keys", "too large"])
+
+
+@test
 def exports_a_key_or_a_folder(story):
     sh = new_shell(story)
     sh.ok("import", stdin=b"shop/prod-eu/a\t1\nshop/prod/a\t2\nshop/prod/a2\t3\n")

@@ -13,13 +13,6 @@ _Static_assert(CLI_BATCH_OPS_MAX == CLI_BATCH_LIST_OPS * CLI_BATCH_LIST_OPS,
 _Static_assert(CLI_BATCH_GUARDED_MAX + CLI_BATCH_LIST_OPS <= CLI_BATCH_OPS_MAX,
                "a third level fits");
 
-/* Of keys and values in a transaction, unless what belongs together has more. The bound doubles
- * after a full transaction that took less than QUICK_MS, and returns to the least after a slow one. */
-#define BYTES_MIN (256 * KIB)
-#define BYTES_MAX (1 * MIB)
-#define QUICK_MS 1000
-#define SLOW_MS 3000
-
 /* What a request needs for an operation besides its strings, at most. */
 #define OP_BYTES ((size_t)64)
 
@@ -30,7 +23,6 @@ struct cli_batch *cli_batch_new(struct cli_caller *caller, const char *command,
     batch->caller = caller;
     batch->command = command;
     batch->progress = progress;
-    batch->bytes_max = BYTES_MIN;
     return batch;
 }
 
@@ -58,13 +50,19 @@ static void keep_op(void *op) {
     (void)op;
 }
 
-void cli_batch_discard(struct cli_batch *batch) {
+static void drop_first(struct cli_batch *batch, size_t count) {
     tdestroy(batch->keys, keep_op);
     batch->keys = NULL;
-    for (size_t i = 0; i < batch->op_count; i++)
+    batch->bytes -= bytes_in(batch->ops, count);
+    for (size_t i = 0; i < count; i++)
         free((void *)cli_batch_key_of(&batch->ops[i]).data);
-    batch->op_count = 0;
-    batch->bytes = 0;
+    batch->op_count -= count;
+    memmove(batch->ops, batch->ops + count, batch->op_count * sizeof *batch->ops);
+    memmove(batch->is_joined, batch->is_joined + count, batch->op_count * sizeof *batch->is_joined);
+}
+
+void cli_batch_discard(struct cli_batch *batch) {
+    drop_first(batch, batch->op_count);
     batch->has_queued = false;
 }
 
@@ -142,16 +140,27 @@ enum cli_exit cli_batch_check_cluster(struct cli_batch *batch, const struct kv_r
     return CLI_EXIT_OK;
 }
 
-static void fit_bytes_max(struct cli_batch *batch, uint64_t took_ms) {
-    if (took_ms > SLOW_MS)
-        batch->bytes_max = BYTES_MIN;
-    else if (took_ms < QUICK_MS && batch->bytes > batch->bytes_max / 2)
-        batch->bytes_max = least(2 * batch->bytes_max, BYTES_MAX);
+bool cli_batch_is_divisible(const struct cli_batch *batch) {
+    for (size_t i = 1; i < batch->op_count; i++)
+        if (!batch->is_joined[i])
+            return true;
+    return false;
 }
 
-enum cli_exit cli_batch_send(struct cli_batch *batch) {
-    if (batch->op_count == 0)
-        return CLI_EXIT_OK;
+/* All operations, unless the server has refused so many. What belongs together stays together. */
+static size_t fitting_count(const struct cli_batch *batch) {
+    size_t count = 0, bytes = 0;
+    for (size_t end = 1; end <= batch->op_count; end++) {
+        bytes += bytes_in(&batch->ops[end - 1], 1);
+        if (count > 0 && bytes > cli_pace_bytes(&batch->pace))
+            break;
+        if (end == batch->op_count || !batch->is_joined[end])
+            count = end;
+    }
+    return count;
+}
+
+static enum cli_exit call_sender(struct cli_batch *batch) {
     char command[96];
     (void)snprintf(command, sizeof command, "%s: after %" PRIu64 " keys", batch->command,
                    batch->sent);
@@ -159,13 +168,33 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
     struct kv_txn txn = {.success = batch->ops, .success_count = batch->op_count};
     if (batch->op_count > CLI_BATCH_FLAT_MAX)
         txn = cli_batch_nest(batch->ops, batch->op_count, lists);
+    return batch->sender(batch->sender_context, command, &txn);
+}
+
+/* The sender sees only these operations. They stay in the batch if they have to be divided. */
+static enum cli_exit send_first(struct cli_batch *batch, size_t count) {
+    size_t all_count = batch->op_count, bytes = bytes_in(batch->ops, count);
     uint64_t sent_at_ms = clock_ms();
-    enum cli_exit end = batch->sender(batch->sender_context, command, &txn);
-    fit_bytes_max(batch, clock_ms() - sent_at_ms);
-    if (end == CLI_EXIT_OK) {
-        batch->sent += batch->op_count;
-        cli_progress_add(batch->progress, batch->op_count, batch->bytes);
-    }
+    batch->op_count = count;
+    enum cli_exit end = call_sender(batch);
+    bool must_divide = end != CLI_EXIT_OK && cli_caller_was_too_large(batch->caller) &&
+                       cli_batch_is_divisible(batch);
+    batch->op_count = all_count;
+    if (must_divide)
+        batch->pace.refused_bytes = bytes;
+    if (end != CLI_EXIT_OK)
+        return must_divide ? CLI_EXIT_OK : end;
+    cli_pace_note_sent(&batch->pace, bytes, clock_ms() - sent_at_ms);
+    batch->sent += count;
+    cli_progress_add(batch->progress, count, bytes);
+    drop_first(batch, count);
+    return CLI_EXIT_OK;
+}
+
+enum cli_exit cli_batch_send(struct cli_batch *batch) {
+    enum cli_exit end = CLI_EXIT_OK;
+    while (end == CLI_EXIT_OK && batch->op_count > 0)
+        end = send_first(batch, fitting_count(batch));
     cli_batch_discard(batch);
     return end;
 }
@@ -185,7 +214,7 @@ static bool fits(const struct cli_batch *batch, const struct kv_op *ops, size_t 
     if (batch->op_count == 0)
         return true;
     if (batch->op_count + count > CLI_BATCH_OPS_MAX ||
-        batch->bytes + bytes_in(ops, count) > batch->bytes_max ||
+        batch->bytes + bytes_in(ops, count) > cli_pace_bytes(&batch->pace) ||
         (batch->has_queued && has_queued(ops, count)))
         return false;
     for (size_t i = 0; i < count; i++)
@@ -224,8 +253,10 @@ enum cli_exit cli_batch_add(struct cli_batch *batch, const struct kv_op *ops, si
         return end == CLI_EXIT_OK ? cli_batch_add(batch, ops + count / 2, count - count / 2) : end;
     }
     enum cli_exit end = fits(batch, ops, count) ? CLI_EXIT_OK : cli_batch_send(batch);
-    for (size_t i = 0; end == CLI_EXIT_OK && i < count; i++)
+    for (size_t i = 0; end == CLI_EXIT_OK && i < count; i++) {
+        batch->is_joined[batch->op_count] = i > 0;
         append(batch, &ops[i]);
+    }
     batch->has_queued |= end == CLI_EXIT_OK && has_queued(ops, count);
     return end;
 }

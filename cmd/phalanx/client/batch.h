@@ -3,6 +3,7 @@
 #define PHALANX_CLI_BATCH_H
 
 #include "phalanx/client/caller.h"
+#include "phalanx/client/pace.h"
 #include "phalanx/output/progress.h"
 
 /* What one transaction may change: more needs nested ones, and servers refuse still more. */
@@ -21,7 +22,8 @@
 struct kv_txn cli_batch_nest(const struct kv_op *ops, size_t count,
                              struct kv_op ret_lists[static CLI_BATCH_LIST_OPS]);
 
-/* Commits `txn`, which has the operations of a batch, and calls cli_batch_check_cluster(). */
+/* Commits `txn`, which has the operations of a batch, and calls cli_batch_check_cluster(). If the
+ * batch is divisible, the sender expects "too large", and is then called for its parts. */
 typedef enum cli_exit cli_batch_sender(void *context, const char *command,
                                        const struct kv_txn *txn);
 
@@ -36,12 +38,13 @@ struct cli_batch {
     int64_t revision;         /* of the target, as last checked */
     bool has_changed_cluster; /* cli_batch_check_cluster() has failed */
     size_t op_count;
-    size_t bytes;     /* of their keys and values */
-    size_t bytes_max; /* follows the speed of the link */
+    size_t bytes; /* of their keys and values */
+    struct cli_pace pace;
     bool has_queued;
     void *keys; /* a tsearch() tree of `ops` */
     struct kv_op
         ops[CLI_BATCH_OPS_MAX]; /* their strings are malloc()ed, a key and its value as one */
+    bool is_joined[CLI_BATCH_OPS_MAX]; /* it takes effect together with the operation before it */
 };
 
 /* Large; on the heap. Borrows all that it is given. */
@@ -55,6 +58,9 @@ void cli_batch_free(struct cli_batch *batch); /* what was not sent is forgotten 
  * cli_caller_etcd(). */
 enum cli_exit cli_batch_add(struct cli_batch *batch, const struct kv_op *ops, size_t count);
 enum cli_exit cli_batch_send(struct cli_batch *batch);
+
+/* Whether the batch has changes that need not take effect together. */
+bool cli_batch_is_divisible(const struct cli_batch *batch);
 
 /* Drops the operations that were added but not yet sent. */
 void cli_batch_discard(struct cli_batch *batch);

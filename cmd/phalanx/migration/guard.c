@@ -132,8 +132,9 @@ static struct commit try_batch(struct cli_guard *guard, const char *command, str
     if (has_conditions && !PLANTED(no_condition)) {
         txn.compares = compares;
         txn.compare_count = make_conditions(guard, compares);
-        cli_caller_expect_too_large(guard->batch->caller);
     }
+    if (txn.compare_count > 0 || cli_batch_is_divisible(guard->batch))
+        cli_caller_expect_too_large(guard->batch->caller);
     struct commit result = commit(guard, command, &txn);
     if (result.has_open_attempt)
         note_open_attempt(guard);
@@ -147,7 +148,8 @@ static enum cli_exit send_batch(void *context, const char *command, const struct
     struct commit result = {.end = cli_guard_fence(guard, command)};
     for (int tries = 0; result.end == CLI_EXIT_OK && !result.is_applied; tries++) {
         result = try_batch(guard, command, *txn, tries < GUARDED_TRIES_MAX);
-        if (cli_caller_was_too_large(guard->batch->caller)) /* it may fit without conditions */
+        /* It may fit without conditions. */
+        if (cli_caller_was_too_large(guard->batch->caller) && !cli_batch_is_divisible(guard->batch))
             result = try_batch(guard, command, *txn, false);
     }
     if (result.end != CLI_EXIT_OK)

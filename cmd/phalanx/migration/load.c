@@ -103,6 +103,8 @@ static enum cli_exit commit_once(struct cli_load *load, const char *command) {
     const struct kv_request request = {.operation = KV_TXN};
     struct kv_response response;
     expect_ended_lease(load);
+    if (cli_batch_is_divisible(load->batch))
+        cli_caller_expect_too_large(load->batch->caller);
     enum cli_exit end =
         cli_caller_etcd(load->batch->caller, command, &request, &txn, false, &response);
     return end == CLI_EXIT_OK ? cli_batch_check_cluster(load->batch, &response) : end;
@@ -163,7 +165,9 @@ static enum cli_exit commit(struct cli_load *load, const char *command) {
     if (!load->is_write_only) {
         enum cli_exit end = commit_guarded(load, command);
         load->is_write_only = cli_caller_code(caller) == RPC_PERMISSION_DENIED;
-        if (!load->is_write_only && !cli_caller_was_too_large(caller)) /* it may fit without */
+        bool may_fit_unguarded =
+            cli_caller_was_too_large(caller) && !cli_batch_is_divisible(load->batch);
+        if (!load->is_write_only && !may_fit_unguarded)
             return end;
     }
     return commit_once(load, command);
@@ -195,7 +199,6 @@ static enum cli_exit send_batch(void *context, const char *command, const struct
         if (end == CLI_EXIT_OK)
             end = commit(load, command);
     } while (load->may_regrant && cli_caller_code(load->batch->caller) == RPC_NOT_FOUND);
-    load->lease_count = 0;
     return end;
 }
 
@@ -203,6 +206,8 @@ static enum cli_exit send_batch(void *context, const char *command, const struct
 
 enum cli_exit cli_load_put(struct cli_load *load, const struct kv_op *put, int64_t ttl_s) {
     enum cli_exit end = cli_batch_add(load->batch, put, 1);
+    if (load->batch->op_count == 1) /* the put has begun a batch */
+        load->lease_count = 0;
     if (end != CLI_EXIT_OK || put->put.lease == 0)
         return end;
     for (size_t i = 0; i < load->lease_count; i++)
