@@ -281,6 +281,7 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
     enum cli_exit end = cli_past_begin(&l->past);
     if (end == CLI_EXIT_OK && l->past.flags->first_revision > 0)
         return cli_undo_restore(&l->past);
+    l->past.is_list_of_deletes = !l->past.wants_puts;
     if (end == CLI_EXIT_OK)
         end = cli_past_live(&l->past, 1);
     end_revision(l);

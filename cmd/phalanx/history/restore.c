@@ -5,7 +5,9 @@
 #include "base/prefix.h"
 #include "base/sha256.h"
 #include "kv/inspect.h"
+#include "os/clock.h"
 #include "phalanx/client/lease_calls.h"
+#include "phalanx/client/pace.h"
 #include "phalanx/history/report.h"
 #include "phalanx/history/timeline.h"
 #include "phalanx/output/output.h"
@@ -16,11 +18,6 @@
 #include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
-
-/* Limits of one transaction, unless the undo is atomic. Small ones suit a slow link, and a full
- * store that has to compact between them. */
-#define BATCH_KEYS ((size_t)1024)
-#define BATCH_BYTES (256 * KIB)
 
 enum trait {
     IN_TIMELINE = 1, /* a delete needs to be only if its key is newer than the first revision */
@@ -54,7 +51,8 @@ struct undo {
     struct cli_write batch[CLI_BATCH_GUARDED_MAX]; /* a key and its value share a buffer */
     size_t op_count;
     size_t op_bytes;
-    bool has_queued; /* one of the keys has a place in the queue of a lock */
+    struct cli_pace pace; /* unless the undo is atomic */
+    bool has_queued;      /* one of the keys has a place in the queue of a lock */
 };
 
 /* ---- Saving ---------------------------------------------------------------------------------- */
@@ -184,10 +182,13 @@ static enum cli_exit send_guarded(struct undo *u, const struct cli_write *writes
     struct cli_commit commit = {"undo", writes, count, .is_preview = !report->writes};
     uint64_t reverted_before = reverted_count(u);
     if (u->is_atomic) /* a slow link gets as much time as for separate batches */
-        cli_caller_set_timeout(caller, u->past.flags->timeout_ms * (1 + u->op_bytes / BATCH_BYTES));
+        cli_caller_set_timeout(caller, u->past.flags->timeout_ms *
+                                           (1 + u->op_bytes / CLI_PACE_BYTES_FIRST));
     enum cli_exit end =
         cli_commit_each(&commit, caller, report->shows_diffs, undo_report_write, report);
     bool has_ended = cli_caller_code(caller) == RPC_NOT_FOUND;
+    if (commit.is_too_large && count == u->op_count)
+        u->pace.refused_bytes = u->op_bytes;
     if (commit.is_too_large || (has_ended && count > 1)) {
         end = send_guarded(u, writes, count / 2);
         return end == CLI_EXIT_OK ? send_guarded(u, writes + count / 2, count - count / 2) : end;
@@ -234,8 +235,11 @@ static enum cli_exit drop_ended(struct undo *u) {
 
 static enum cli_exit send_batch(struct undo *u) {
     enum cli_exit end = drop_ended(u);
+    uint64_t sent_at_ms = clock_ms();
     if (end == CLI_EXIT_OK && u->op_count > 0)
         end = send_guarded(u, u->batch, u->op_count);
+    if (u->report.writes) /* a preview sends no values */
+        cli_pace_note_sent(&u->pace, u->op_bytes, clock_ms() - sent_at_ms);
     for (size_t i = 0; i < u->op_count; i++)
         free((void *)u->batch[i].key.data);
     cli_progress_add(&u->report.progress, u->op_count, u->op_bytes);
@@ -329,8 +333,8 @@ static enum cli_exit take_item(struct undo *u, const struct record *record,
     int64_t lease = fate == UNDO_RESTORED ? item->lease : 0;
     bool reverts = fate == UNDO_RESTORED || fate == UNDO_REMOVED;
     size_t bytes = item->key.len + item->value.len;
-    bool is_full =
-        !u->is_atomic && (u->op_count == BATCH_KEYS || u->op_bytes + bytes > BATCH_BYTES);
+    bool is_full = !u->is_atomic && (u->op_count == CLI_BATCH_GUARDED_MAX ||
+                                     u->op_bytes + bytes > cli_pace_bytes(&u->pace));
     /* A queue is served in the order of revisions, so its keys must not share one. */
     bool is_queued = cli_is_queued(item->key, lease) && kv_item_is_lock(item);
     if (reverts && u->op_count > 0 && (is_full || (is_queued && u->has_queued) || is_at_limit(u)))

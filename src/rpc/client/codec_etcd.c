@@ -363,7 +363,7 @@ grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from, bool is_
     etcdserverpb_WatchCreateRequest_set_key(create, rpc__view_of(span.key));
     etcdserverpb_WatchCreateRequest_set_range_end(create, rpc__view_of(span.end));
     etcdserverpb_WatchCreateRequest_set_start_revision(create, from->from);
-    etcdserverpb_WatchCreateRequest_set_prev_kv(create, is_of_history);
+    etcdserverpb_WatchCreateRequest_set_prev_kv(create, is_of_history && !from->omits_previous);
     etcdserverpb_WatchCreateRequest_set_fragment(create, is_of_history);
     if (from->omits_puts)
         CHECK(etcdserverpb_WatchCreateRequest_add_filters(create,
