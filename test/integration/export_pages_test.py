@@ -53,5 +53,27 @@ def a_page_that_is_refused_shrinks_at_a_server_that_counts_keys(story):
     expect(Shell(Relay(story, server.address, None).address)("export") == (0, lines, b""))
 
 
+@test
+def a_server_that_counts_keys_is_asked_for_few_after_small_values(story):
+    server = story.server().start()
+    Shell(server.address).ok("import", stdin=b"".join(b"k%05d\tv\n" % number for number in range(5000)))
+    link = link_to(story, Relay(story, server.address, None).address)
+    Shell(link.address).ok("export")
+    expect(13 < link.calls < 20, link.calls)
+
+
+@test
+def undo_lists_without_the_values_and_restores_in_large_batches(story):
+    sh, lines = Shell(story.server().start().address), mixed_lines(40)
+    sh.ok("import", stdin=lines)
+    revision = sh.json("delete", "-prefix", "m/")["revision"]
+    link = link_to(story, sh.address)
+    expect(Shell(link.address).json("undo", "m/")["deletes"][0]["count"] == 1140)
+    expect(link.bytes < 100_000, link.bytes)
+    sh.ok("undo", "m/", "-revisions", str(revision), "-yes")
+    expect(sh.ok("export") == lines)
+    expect(sh.json("export", "m/a/0000")["revision"] < revision + 30, "each large value has taken a revision")
+
+
 if __name__ == "__main__":
     main()

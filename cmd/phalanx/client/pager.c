@@ -9,6 +9,11 @@
 #define PAGE_ITEMS_FIRST ((int64_t)4)
 #define PAGE_ITEMS_MAX ((int64_t)8192)
 
+/* The next keys may have large values, all of which etcd would load and send. So a page has more
+ * keys than this only in a long read, where it saves many round trips. */
+#define PAGE_ITEMS_USUAL ((size_t)512)
+#define READ_ITEMS_PER_MORE 16
+
 void cli_pager_init(struct cli_pager *pager, struct cli_caller *caller, const char *command,
                     const struct kv_span *span, int64_t revision) {
     *pager = (struct cli_pager){
@@ -70,7 +75,10 @@ static void fit_bounds(struct cli_pager *pager, const struct kv_result *page) {
     for (size_t i = 0; i < page->item_count; i++)
         bytes += page->items[i].key.len + page->items[i].value.len;
     size_t fitting_count = page->item_count * pager->page_bytes_max / bytes;
-    size_t limit = least(fitting_count, least(2 * page->item_count, (size_t)PAGE_ITEMS_MAX));
+    pager->read_count += page->item_count;
+    size_t count_max =
+        least(PAGE_ITEMS_USUAL + pager->read_count / READ_ITEMS_PER_MORE, (size_t)PAGE_ITEMS_MAX);
+    size_t limit = least(fitting_count, least(2 * page->item_count, count_max));
     request->range.limit = limit > 0 ? (int64_t)limit : 1;
     request->page_bytes = pager->page_bytes_max;
 }

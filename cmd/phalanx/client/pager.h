@@ -9,6 +9,7 @@ struct cli_pager {
     const char *command;
     struct kv_request request; /* for the next page */
     size_t page_bytes_max;     /* halved by each page that times out */
+    size_t read_count;         /* of items, in all pages */
     uint8_t *start;            /* of the next page, if it is not the first */
     struct kv_response page;   /* the newest */
     size_t taken;              /* items of it that cli_pager_next() has returned */
