@@ -85,7 +85,7 @@ def main():
     keys = number("BENCH_KEYS", 100000)
     parts = os.environ.get("BENCH_PARTS", "ratios etcd go-client cores bulk consensus throughput footprint cluster "
                                           "backup large neighbors grpc-io pipeline value-cost distant across-members "
-                                          "cli fleet").split()
+                                          "cli commands fleet").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -102,6 +102,10 @@ def main():
                                    seconds=number("BENCH_SECONDS", 3.0))
         if "cli" in parts:
             one_command.measure(programs, results)
+        if "commands" in parts:
+            import bulk_commands  # it needs grpcio
+
+            bulk_commands.measure(programs, results)
         if "distant" in parts:
             distant_clients.measure(programs, results)
         if "cores" in parts:

@@ -6,7 +6,7 @@
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
 #   BENCH_LEASE_KEYS=1500000         of the lease that is revoked
 #   BENCH_PARTS="ratios etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors
-#                grpc-io pipeline value-cost distant across-members cli fleet kubernetes"
+#                grpc-io pipeline value-cost distant across-members cli commands fleet kubernetes"
 #                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
@@ -22,6 +22,8 @@
 #   go-client    the workloads of etcd's performance page, with etcd's Go client; needs Go
 #   across-members   put to event at a follower, and lock handovers, in paired rounds beside etcd; needs Go
 #   cli          one `phalanx get` beside one `etcdctl get`, as whole processes
+#   commands     round trips, traffic, CPU time and peak memory of each command that reads or writes many keys,
+#                on two stores, beside etcdctl
 #   distant      puts of one client at a round trip of 200 ms, beside etcd; needs Go
 #   cores        CPU time per request by thread, with 1 to 8 gRPC threads
 #   bulk         watch fan-out, a compaction under load, and the revocation of a large lease

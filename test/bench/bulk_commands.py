@@ -1,0 +1,213 @@
+"""Every command that reads or writes many keys: its round trips, bytes, CPU time and peak memory, on a store and on
+one ten times as large. A cost that grows faster than the job, or a round trip for few items, shows as an outlier.
+
+A store of scale 1 has, from the oldest to the newest:
+
+    app/, copy/    100 settings each, which differ
+    leased/        10 keys, each with its own lease
+    busy/          20,000 versions of 1,000 keys
+    data/          2,000 values of 100 bytes, and then 30 of 100 kB"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import pathlib
+import statistics
+import subprocess
+import sys
+import time
+from typing import TYPE_CHECKING, NamedTuple
+
+from table import Table
+
+sys.path.append(str(pathlib.Path(__file__).parents[1] / "integration"))
+
+from support.metered_link import MeteredLink
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from bench import Results
+    from servers import Programs, Server
+
+SCALES = 1, 10
+ROUND_TRIP_MS = 10  # calls that are sent together must leave before the first response arrives
+LOG_ROUNDS, LOG_MS_MAX = 11, 100
+
+# A child's peak memory starts at that of its parent, so a small process runs the command.
+LAUNCHER = """import os, sys
+child = os.posix_spawnp(sys.argv[1], sys.argv[1:], os.environ,
+                        file_actions=[(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)])
+_, status, usage = os.wait4(child, 0)
+print(usage.ru_utime + usage.ru_stime, usage.ru_maxrss)
+sys.exit(status != 0)"""
+
+
+class Cost(NamedTuple):
+    round_trips: int
+    kb: float
+    cpu_ms: float
+    peak_mb: float
+    time_ms: float
+
+
+def cost_of(command: list[str], links: Iterable[MeteredLink]) -> Cost:
+    began = time.monotonic()
+    done = subprocess.run([sys.executable, "-S", "-c", LAUNCHER, *command], stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, check=False)
+    time_ms = 1000 * (time.monotonic() - began)
+    if done.returncode != 0:
+        raise RuntimeError(f"{' '.join(command)} has failed: {done.stderr}")
+    cpu_s, peak_kb = map(float, done.stdout.split())
+    counts = [(link.round_trips, link.bytes / 1000) for link in links]
+    return Cost(*map(sum, zip(*counts, strict=True)), 1000 * cpu_s, peak_kb / 1024, time_ms)
+
+
+class Store:
+    """A server. Only the commands that are measured go through a link."""
+
+    def __init__(self, programs: Programs, server: Server, scale: int) -> None:
+        self.cli, self.server, self.scale = str(programs.bin / "phalanx"), server, scale
+        self.folder = programs.folder / f"files-{server.port}"
+        self.folder.mkdir()
+        server.wait_until_open()
+
+    def run(self, *words: str, text: str = "") -> str:
+        command = [self.cli, *words, "-addr", self.server.address, "-timeout", "60s"]
+        return subprocess.run(command, input=text, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+    def revision_of(self, *words: str) -> int:
+        return json.loads(self.run(*words, "-o", "json"))["revision"]
+
+    @contextlib.contextmanager
+    def link(self) -> Iterator[MeteredLink]:
+        link = MeteredLink(self.server.address, ROUND_TRIP_MS)
+        try:
+            yield link
+        finally:
+            link.end()
+
+    def phalanx(self, *words: object, source: Store | None = None) -> Cost:
+        with self.link() as link, (source or self).link() as source_link:
+            flags = ["-addr", link.address, "-timeout", "60s", *(["-source", source_link.address] if source else [])]
+            command = [self.cli, *map(str, words)]
+            at = command.index("--") if "--" in command else len(command)
+            return cost_of(command[:at] + flags + command[at:], [link, source_link])
+
+    def etcdctl(self, *words: object) -> Cost:
+        with self.link() as link:
+            return cost_of(["etcdctl", "--endpoints", link.address, "--command-timeout", "60s", *map(str, words)],
+                           [link])
+
+    def file(self, name: str, lines: Iterable[str]) -> pathlib.Path:
+        path = self.folder / name
+        path.parent.mkdir(exist_ok=True)
+        path.write_text("".join(lines))
+        return path
+
+    def data_file(self) -> pathlib.Path:
+        small = (f"data/a/{number:06}\t{number:0100}\n" for number in range(2000 * self.scale))
+        large = (f"data/b/{number:06}\t{number:0100000}\n" for number in range(30 * self.scale))
+        return self.file("data", [*small, *large])
+
+
+def fill(store: Store) -> Iterator[tuple[str, Cost]]:
+    for number in range(100 * store.scale):
+        store.file(f"app/setting_{number}", [f"{number:0100}"])
+    yield "`push` of `app/`", store.phalanx("push", store.folder / "app", "app")
+    store.run("import", text="".join(f"copy/setting_{number}\told\n" for number in range(100 * store.scale)))
+    leased = (f"leased/{number}\tup\tlease={number + 1:x} ttl=3600\n" for number in range(10 * store.scale))
+    yield "`import` of `leased/`", store.phalanx("import", store.file("leased", leased))
+    store.run("import", text="".join(f"busy/{number % 1000}\t{number}\n" for number in range(20_000 * store.scale)))
+    yield "`import` of `data/`", store.phalanx("import", store.data_file())
+    store.server.wait_until_idle()
+
+
+def read(store: Store, etcd: Store | None) -> Iterator[tuple[str, Cost]]:
+    yield "`export data`", store.phalanx("export", "data")
+    yield "`export data -o json`", store.phalanx("export", "data", "-o", "json")
+    yield "`scan -prefix data/`", store.phalanx("scan", "-prefix", "data/")
+    if etcd:
+        yield "*etcdctl:* `get --prefix data/`", etcd.etcdctl("get", "--prefix", "data/")
+    yield "`scan -prefix data/ -keys-only`", store.phalanx("scan", "-prefix", "data/", "-keys-only")
+    yield "`ls data -R`", store.phalanx("ls", "data", "-R")
+    if etcd:
+        yield "*etcdctl:* `get --prefix data/ --keys-only`", etcd.etcdctl("get", "--prefix", "data/", "--keys-only")
+    yield "`ls app -l`", store.phalanx("ls", "app", "-l")
+    yield "`du`", store.phalanx("du")
+    yield "`export leased`", store.phalanx("export", "leased")
+    yield "`lease list`", store.phalanx("lease", "list")
+    yield "`mirror data DIR -once`", store.phalanx("mirror", "data/", store.folder / "mirror", "-once")
+    yield "`push` of `data/`, unchanged", store.phalanx("push", store.folder / "mirror", "data")
+    yield "`env app`", store.phalanx("env", "app", "--", "true")
+    yield "`diff app copy`", store.phalanx("diff", "app", "copy")
+    yield "`log app -limit 20`", store.phalanx("log", "app", "-limit", 20)
+    yield "`log app -limit 20 -diff`", store.phalanx("log", "app", "-limit", 20, "-diff")
+    yield "`log busy`", store.phalanx("log", "busy")
+    yield "`history busy/1`", store.phalanx("history", "busy/1")
+    yield "`snapshot save`", store.phalanx("snapshot", "save", store.folder / "snapshot")
+    if etcd:
+        yield "*etcdctl:* `snapshot save` of `data/`", etcd.etcdctl("snapshot", "save", etcd.folder / "snapshot")
+
+
+def copy(store: Store, target: Store) -> Iterator[tuple[str, Cost]]:
+    yield "`import -source`", target.phalanx("import", source=store)
+    target.run("delete", "-prefix", "data/")
+    yield "`import` of the snapshot", target.phalanx("import", store.folder / "snapshot", "-replace")
+
+
+def write(store: Store, etcd: Store | None) -> Iterator[tuple[str, Cost]]:
+    yield "`cp app copy`", store.phalanx("cp", "app", "copy")
+    yield "`mv copy moved`", store.phalanx("mv", "copy", "moved")
+    revision = store.revision_of("delete", "-prefix", "leased/")
+    yield "`undo` of `leased/`", store.phalanx("undo", "leased/", "-revisions", revision, "-yes")
+    yield "`delete -prefix data/ -dry-run`", store.phalanx("delete", "-prefix", "data/", "-dry-run")
+    yield "`delete -prefix data/`", store.phalanx("delete", "-prefix", "data/")
+    if etcd:
+        yield "*etcdctl:* `del --prefix data/`", etcd.etcdctl("del", "--prefix", "data/")
+    revision = store.revision_of("export", "moved")
+    yield "`undo data/`, the list", store.phalanx("undo", "data/")
+    yield "`undo` of `data/`", store.phalanx("undo", "data/", "-revisions", revision, "-yes")
+    yield "`push -split` of `data/`", store.phalanx("push", store.folder / "mirror", "pushed", "-split")
+
+
+def median_ms(store: Store, *words: str) -> float:
+    def once() -> float:
+        began = time.monotonic()
+        store.run(*words)
+        return 1000 * (time.monotonic() - began)
+    return statistics.median(once() for _ in range(LOG_ROUNDS))
+
+
+def measure_log(store: Store, results: Results) -> None:
+    """The folder's changes are the oldest, so the search passes all other versions."""
+    log_ms, get_ms = median_ms(store, "log", "app", "-limit", "20"), median_ms(store, "get", "app/setting_0")
+    results.add("log", log_ms=log_ms, get_ms=get_ms)
+    print(f"bench: log: a folder's newest 20 changes among {20_000 * store.scale:,} versions take {log_ms:.0f} ms "
+          f"(goal: under {LOG_MS_MAX}), {log_ms / get_ms:.1f} times as long as one `phalanx get`", flush=True)
+
+
+def costs_at(programs: Programs, results: Results, scale: int) -> dict[str, Cost]:
+    with contextlib.ExitStack() as stack:
+        store, target = (Store(programs, stack.enter_context(programs.phalanx(f"{name}-{scale}")), scale)
+                         for name in ("bulk", "bulk-target"))
+        etcd = None
+        if programs.has_etcd():
+            etcd = Store(programs, stack.enter_context(programs.etcd(f"bulk-etcd-{scale}")), scale)
+            etcd.run("import", str(etcd.data_file()))
+        costs = dict(fill(store))
+        if scale == SCALES[-1]:
+            measure_log(store, results)
+        return costs | dict(read(store, etcd)) | dict(copy(store, target)) | dict(write(store, etcd))
+
+
+def measure(programs: Programs, results: Results) -> None:
+    small, large = (costs_at(programs, results, scale) for scale in SCALES)
+    table = Table("bulk command, small / large store", "round trips", "traffic (kB)", "CPU time (ms)",
+                  "peak memory (MB)", f"time at a round trip of {ROUND_TRIP_MS} ms (ms)")
+    for name in small:
+        results.add("bulk-command", command=name, small=small[name]._asdict(), large=large[name]._asdict())
+        pairs = zip(small[name], large[name], strict=True)
+        table.add(name, *(" / ".join(f"{value:,.0f}" for value in pair) for pair in pairs))
+    table.publish()
