@@ -1,6 +1,6 @@
 /* Forwarded requests, with real servers on this host's loopback: the test is the loop of a
- * follower, and the leader does as it is told. Each story is told twice, with small requests, which
- * take the link, and with large ones, each of which takes a call of its own. */
+ * follower, and the leader does as it is told. Small requests take the link. The stories of
+ * plain writes are told again with large ones, each of which takes a call of its own. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -34,6 +34,13 @@ static struct {
     size_t forwarded_count;
 } leader = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
+/* etcd's API needs the result of the put. */
+static void reply(struct rpc_call *call, struct kv_response response) {
+    static const struct kv_result put = {.kind = KV_OP_PUT};
+    response.result = (struct kv_result){.kind = KV_OP_TXN, .results = &put, .result_count = 1};
+    rpc_reply(call, &response);
+}
+
 static enum status leader_asked(void *context, struct rpc_call *call,
                                 const struct kv_request *request, uint64_t wait_ms) {
     (void)context, (void)request, (void)wait_ms;
@@ -47,7 +54,7 @@ static enum status leader_asked(void *context, struct rpc_call *call,
     pthread_cond_broadcast(&leader.changed);
     pthread_mutex_unlock(&leader.lock);
     if (!is_held)
-        rpc_reply(call, &response);
+        reply(call, response);
     return STATUS_OK;
 }
 
@@ -76,7 +83,7 @@ static void leader_lets_go(void) {
     leader.held = NULL;
     leader.is_holding = false;
     pthread_mutex_unlock(&leader.lock);
-    rpc_reply(held, &response);
+    reply(held, response);
 }
 
 static size_t read_count(const size_t *count) {
@@ -109,7 +116,7 @@ static struct {
     struct rpc_dial *dial;
     _Atomic(struct rpc_link *) link; /* to the leader */
     atomic_bool is_leader_known;     /* it has said hello over the link */
-    struct bytes value;              /* of the puts */
+    bool are_puts_large;
 } world;
 
 static struct rpc_call *call_of(struct replica_request *request) {
@@ -173,6 +180,7 @@ static struct rpc_server *server_new(struct rpc_handlers handlers, char ret_addr
     struct rpc_server_config config = {.listeners = {{.address = "127.0.0.1:0",
                                                       .services = rpc_all_services}},
                                        .threads = 1,
+                                       .request_bytes_max = LARGE_REQUEST_BYTES_MAX,
                                        .user_bytes = sizeof(struct call),
                                        .handlers = handlers};
     struct rpc_server *server = NULL;
@@ -182,12 +190,11 @@ static struct rpc_server *server_new(struct rpc_handlers handlers, char ret_addr
     return server;
 }
 
-static int set_up(size_t value_bytes) {
-    static const uint8_t zeros[RAFT_APPEND_BYTES_MAX];
+static int set_up(bool are_puts_large) {
     char address[64];
     world.link = NULL;
     world.is_leader_known = false;
-    world.value = bytes_of(zeros, value_bytes);
+    world.are_puts_large = are_puts_large;
     leader.response = (struct kv_response){.revision = 5};
     leader.asked_count = leader.forwarded_count = 0;
     event_queue_init(&world.event_queue);
@@ -212,12 +219,12 @@ static int set_up(size_t value_bytes) {
 
 static int set_up_small(void **state) {
     (void)state;
-    return set_up(1);
+    return set_up(false);
 }
 
 static int set_up_large(void **state) {
     (void)state;
-    return set_up(RAFT_APPEND_BYTES_MAX);
+    return set_up(true);
 }
 
 static int tear_down(void **state) {
@@ -237,14 +244,31 @@ static int tear_down(void **state) {
 static void client_asks(enum kv_operation operation) {
     struct kv_request request = {.operation = operation,
                                  .key = bytes_of_text("k"),
-                                 .value = world.value};
+                                 .value = bytes_of_text("v")};
     assert_int_equal(rpc_client_start(world.client, &request, PATIENCE_MS, NULL), STATUS_OK);
+}
+
+/* Only etcd's API takes a value that is too large for a link. */
+static void client_puts_a_large_value(void) {
+    /* A PutRequest: the key "k", and a value of 2 MiB. */
+    static const uint8_t body[8 + 2 * MIB] = {0x0a, 1, 'k', 0x12, 0x80, 0x80, 0x80, 1};
+    _Static_assert(sizeof body > RAFT_APPEND_BYTES_MAX, "a link would take the request");
+    assert_int_equal(rpc_client_start_method(world.client, "/etcdserverpb.KV/Put",
+                                             bytes_of(body, sizeof body), PATIENCE_MS, NULL),
+                     STATUS_OK);
+}
+
+static void client_puts(void) {
+    if (world.are_puts_large)
+        client_puts_a_large_value();
+    else
+        client_asks(KV_PUT);
 }
 
 static void client_puts_with_a_request_id(void) {
     struct kv_request request = {.operation = KV_PUT,
                                  .key = bytes_of_text("k"),
-                                 .value = world.value,
+                                 .value = bytes_of_text("v"),
                                  .has_request_id = true,
                                  .client_id = 7,
                                  .sequence = 1};
@@ -293,7 +317,7 @@ static void brings_the_leader_s_answer(void **state) {
     (void)state;
     struct rpc_completion completion;
     struct kv_response response;
-    client_asks(KV_PUT);
+    client_puts();
     passes_on(arrival());
     assert_int_equal(rpc_queue_next(world.queue, PATIENCE_MS, &completion), STATUS_OK);
     assert_int_equal(completion.outcome.code, RPC_OK);
@@ -326,7 +350,7 @@ static void brings_the_leader_s_refusal_unchanged(void **state) {
     leader_says((struct kv_response){.status = STATUS_PRECONDITION,
                                      .is_not_applied = true,
                                      .detail = "it has moved on"});
-    client_asks(KV_PUT);
+    client_puts();
     passes_on(arrival());
     struct rpc_outcome outcome = answer();
     assert_int_equal(outcome.code, RPC_FAILED_PRECONDITION);
@@ -337,7 +361,7 @@ static void brings_the_leader_s_refusal_unchanged(void **state) {
 static void a_write_that_the_leader_did_not_take_comes_back(void **state) {
     (void)state;
     leader_says((struct kv_response){.status = STATUS_NOT_LEADER, .is_not_applied = true});
-    client_asks(KV_PUT);
+    client_puts();
     passes_on(arrival());
     struct replica_request *request = arrival();
     assert_true(request->not_before_ms != 0);
@@ -349,7 +373,7 @@ static void a_write_that_the_leader_did_not_take_comes_back(void **state) {
 static void a_write_that_the_leader_may_have_taken_does_not(void **state) {
     (void)state;
     leader_says((struct kv_response){.status = STATUS_UNAVAILABLE});
-    client_asks(KV_PUT);
+    client_puts();
     passes_on(arrival());
     struct rpc_outcome outcome = answer();
     assert_int_equal(outcome.code, RPC_UNAVAILABLE);
@@ -395,7 +419,7 @@ static void a_read_comes_back_in_any_case(void **state) {
 
 static void comes_back_when_there_is_no_way_to_the_leader(void **state) {
     (void)state;
-    client_asks(KV_PUT);
+    client_puts();
     struct replica_request *request = arrival();
     forwarder_send(world.forwarder, request, NULL, NULL);
     assert_ptr_equal(arrival(), request);
@@ -407,7 +431,7 @@ static void comes_back_when_there_is_no_way_to_the_leader(void **state) {
 static void is_busy_while_the_leader_thinks(void **state) {
     (void)state;
     leader_holds();
-    client_asks(KV_PUT);
+    client_puts();
     passes_on(arrival());
     wait_until_held();
     assert_true(forwarder_is_busy(world.forwarder));
@@ -422,7 +446,7 @@ static void is_busy_while_the_leader_thinks(void **state) {
 static void what_is_under_way_at_its_end_may_have_happened(void **state) {
     (void)state;
     leader_holds();
-    client_asks(KV_PUT);
+    client_puts();
     passes_on(arrival());
     wait_until_held();
     rpc_dial_free(world.dial);
@@ -430,14 +454,15 @@ static void what_is_under_way_at_its_end_may_have_happened(void **state) {
     forwarder_free(world.forwarder);
     world.forwarder = NULL;
     struct rpc_outcome outcome = answer();
-    assert_int_equal(outcome.code, RPC_ABORTED);
+    /* etcd's API has no ABORTED. */
+    assert_int_equal(outcome.code, world.are_puts_large ? RPC_UNAVAILABLE : RPC_ABORTED);
     assert_false(outcome.is_not_applied);
     leader_lets_go();
 }
 
 static void what_would_come_back_to_a_closed_inbox_is_refused(void **state) {
     (void)state;
-    client_asks(KV_PUT);
+    client_puts();
     struct replica_request *request = arrival();
     event_queue_refuse(&world.event_queue);
     forwarder_send(world.forwarder, request, NULL, NULL);
@@ -464,13 +489,13 @@ static int tear_down_all(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        FORWARDER_TEST(brings_the_leader_s_answer),
+        SMALL_TEST(brings_the_leader_s_answer),
         SMALL_TEST(brings_a_large_answer_whole),
-        FORWARDER_TEST(brings_the_leader_s_refusal_unchanged),
+        SMALL_TEST(brings_the_leader_s_refusal_unchanged),
         FORWARDER_TEST(a_write_that_the_leader_did_not_take_comes_back),
         FORWARDER_TEST(a_write_that_the_leader_may_have_taken_does_not),
-        FORWARDER_TEST(a_write_with_a_request_id_comes_back_in_any_case),
-        FORWARDER_TEST(what_one_leader_refuses_another_may_have_taken),
+        SMALL_TEST(a_write_with_a_request_id_comes_back_in_any_case),
+        SMALL_TEST(what_one_leader_refuses_another_may_have_taken),
         SMALL_TEST(a_read_comes_back_in_any_case),
         FORWARDER_TEST(comes_back_when_there_is_no_way_to_the_leader),
         FORWARDER_TEST(is_busy_while_the_leader_thinks),
