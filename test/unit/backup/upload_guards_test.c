@@ -309,7 +309,7 @@ static void a_starting_cluster_yields_to_a_claim_that_is_not_in_its_log(void **s
         elect(a);
         start_cluster(1);
         assert_int_equal(archived_index(), 0);
-        assert_contains(a->shown.problem, "rolled back");
+        assert_contains(a->shown.problem, "entries that this cluster lacks");
         stop(a);
         backup_delete(note);
     }
@@ -323,7 +323,7 @@ static void a_voided_cluster_stops_uploading_on_all_members(void **state) {
     backed_up_base(cluster);
     assert_ok(backup__write_note(backup.archive, &note));
     run_s(3);
-    assert_contains(a->shown.problem, "rolled back");
+    assert_contains(a->shown.problem, "entries that this cluster lacks");
     assert_int_equal(a->told.writer, 0);
     assert_int_equal(b->told.writer, 0);
     assert_int_equal(a->needs_log_after, 0);
@@ -340,7 +340,7 @@ static void a_cluster_stays_out_of_an_archive_with_other_entries(void **state) {
     for (raft_index last = 2; last <= 9; last += 7) {
         const struct backup_object segment = backed_up_segment(fork, 2, last);
         restart_leader();
-        assert_contains(a->shown.problem, "rolled back");
+        assert_contains(a->shown.problem, "entries that this cluster lacks");
         stop(a);
         backup_delete(segment);
     }
