@@ -45,27 +45,27 @@ def a_failed_or_interrupted_check_leaves_the_last_good_files(story):
 
 @test
 def a_new_cluster_deletes_nothing_but_a_restored_one_does(story):
-    sh, out, legacy = Site(story), story.directory / "ann's", story.directory / "legacy"
+    sh, out, unrecorded = Site(story), story.directory / "ann's", story.directory / "unrecorded"
     write(sh, "put c/a 1")
     sh.save("snapshot")
     write(sh, "put c/b 1")
-    for folder in out, legacy:
+    for folder in out, unrecorded:
         sh.ok(*once(folder))
-    for record in legacy.glob("*/.source"):  # version 2.5 wrote none
+    for record in unrecorded.glob("*/.source"):  # as after a crash before the first record
         record.unlink()
     sh.replace()
     for change in "put c/a 1", "put other 1", "delete c/a", "put other 2":
         revision = write(sh, change)
         if change == "put other 2":
             sh.ok("compact", str(revision), "-timeout", "60s")
-        for folder in out, legacy:
+        for folder in out, unrecorded:
             sh.fails(UNAVAILABLE, *once(folder), says=["all files stay"])
             expect(files_in(folder) == {"a": "1", "b": "1"})
     mirror = Background(story, sh.address, "mirror", "c/", out.name).wait_for("all files stay")
     sh.replace("snapshot")
     wait_for_files(out, {"a": "1"})
-    sh.ok(*once(legacy))
-    expect(files_in(legacy) == {"a": "1"})
+    sh.ok(*once(unrecorded))
+    expect(files_in(unrecorded) == {"a": "1"})
 
     said = len(mirror.output())
     sh.replace()
@@ -183,13 +183,11 @@ def a_large_prefix_settles_conflicts_and_survives_a_torn_manifest(story):
 
 
 @test
-def an_upgrade_reloads_nothing(story):
+def only_another_command_reloads_unchanged_files(story):
     sh, out = Site(story), story.directory / "out"
     write(sh, "put c/a 1")
-    sh.ok(*once(out), "-exec", "echo a")
-    next(out.glob("*/.loaded")).write_text("")  # as version 2.5 wrote it
-    printed = [sh.ok(*once(out), "-exec", f"echo {word}") for word in "ab"]
-    expect(printed == [b"", b"b\n"], printed)
+    printed = [sh.ok(*once(out), "-exec", f"echo {word}") for word in "aab"]
+    expect(printed == [b"a\n", b"", b"b\n"], printed)
 
 
 @test

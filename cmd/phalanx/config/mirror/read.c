@@ -137,7 +137,7 @@ enum cli_exit mirror_read_all(struct mirror_reader *r) {
 enum cli_exit mirror_read_age(struct mirror_reader *r) {
     const struct kv_request request = {.operation = KV_REVISION_AT, .wall_at_ms = 1};
     struct kv_response response;
-    cli_caller_expect(r->caller, RPC_UNIMPLEMENTED); /* etcd, or a version before 2.3 */
+    cli_caller_expect(r->caller, RPC_UNIMPLEMENTED); /* etcd */
     enum cli_exit end = cli_caller_kv(r->caller, "mirror", &request, &response);
     if (end != CLI_EXIT_OK)
         return cli_caller_code(r->caller) == RPC_UNIMPLEMENTED ? CLI_EXIT_OK : end;

@@ -15,7 +15,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-/* Exists while no reload is due, and holds a hash of the successful command. 2.5 left it empty. */
+/* Exists while no reload is due, and holds a hash of the successful command. */
 #define LOADED_NAME ".loaded"
 
 #define STAGED_NAME_BYTES 32
@@ -282,10 +282,9 @@ bool mirror_tree_plan(struct mirror_tree *tree) {
 
 bool mirror_tree_was_loaded(const struct mirror_tree *tree, const char *command) {
     uint64_t hash = mirror_hash(bytes_of_text(command));
-    struct stat info = {.st_size = -1};
+    struct stat info;
     return mirror_file_matches(tree->state, LOADED_NAME, mirror_hash(bytes_of(&hash, sizeof hash)),
-                               &info) ||
-           info.st_size == 0;
+                               &info);
 }
 
 void mirror_tree_set_loaded(struct mirror_tree *tree, const char *command) {
