@@ -1,29 +1,81 @@
 #!/usr/bin/env python3
-"""`phalanx ls`. test/upgrade/ls_test.py repeats the cases with a server that knows no folders."""
+"""`phalanx ls`."""
+
+import base64
+import json
 
 from support import expect, folders, main, test
 from support.keyed import OLD, launch
 from support.metered_link import MeteredLink
 from support.relay import Relay
-from support.shell import ERROR, Shell
+from support.shell import ERROR, NOT_FOUND, OK, Shell
 from support.story import CLI
 from support.terminal import Terminal
+
+AWKWARD = [b"app", b"app/", b"app//twice", b"app/a b", b"app/db", b"app/db/host", b"app/db/pool/size", b"app/db0",
+           b"app/it's \"so\"", b"app/line\nbreak", b"app/nul\0/x", b"app/\xff\xfe/x", b"app.conf", b"app0/x",
+           b"/registry/pods/a", b"//x", b"\xff/\xff", b"\xff\xff", b"long/" + b"x" * 475]
 
 
 @test
 def lists_awkward_keys(story):
-    folders.lists_awkward_keys(Shell(story.server().start().address))
+    sh = Shell(story.server().start().address)
+    expect(sh.ok("ls") == sh.ok("ls", "app/") == b"", "an empty store is no error")
+    folders.fill(sh, AWKWARD)
+    folders.expect_every_folder(sh, AWKWARD)
+    lines = sh.ok("ls", "app").splitlines()
+    expect(lines == [b"app/", b"app//", b"app/a b", b"app/db", b"app/db/", b"app/db0", b"app/it's \"so\"",
+                     rb"app/line\nbreak", rb"app/nul\x00/", rb"app/\xff\xfe/"], lines)
+    expect(sh.ok("ls", "app/").splitlines() == lines)
+    expect(sh.ok("ls", "-R", "app") == sh.ok("scan", "-prefix", "app/", "-keys-only"))
+    expect(sh.ok("ls", "app.conf") == sh.ok("ls", "-R", "app.conf") == b"app.conf\n")
+    expect(sh.ok("ls", AWKWARD[-1]) == AWKWARD[-1] + b"\n")
+    for missing in "ap", "app.conf/", "registry", "app///":
+        expect(sh.fails(NOT_FOUND, "ls", missing, says=["no such key or folder"]) == b"")
+    expect(json.loads(sh.fails(NOT_FOUND, "ls", "ap", "-o", "json")) == {"items": [], "more": False})
+    items = sh.json("ls", "app")["items"]
+    expect(items[-1] == {"key_base64": base64.b64encode(b"app/\xff\xfe/").decode(), "folder": True}, items)
+    expect((items[0]["key"], items[0]["folder"], items[0]["size"]) == ("app/", False, 5), items)
 
 
 @test
 def lists_what_a_user_may_read(story):
-    folders.lists_what_a_user_may_read(Shell(story.server().start().address))
+    sh = Shell(story.server().start().address)
+    shop = [b"teams/shop/color", b"teams/shop/db/host"]
+    more = [b"teams/bank/open", b"logs/2/a", b"logs/3"]
+    folders.fill(sh, [*shop, *more, b"teams/bank/open2", b"teams/shop", b"teams/shopping/x",
+                      b"logs/1", b"logs/4", b"vault/x"])
+    folders.enable_users(sh)
+    status, token, _ = sh("login", "mixed", stdin=b"m\n")
+    expect(status == OK)
+    folders.expect_every_folder(folders.User(sh.address, PHALANX_TOKEN=token.decode().strip()), shop + more)
+    user = folders.User(sh.address, PHALANX_USER="shop:s")
+    folders.expect_every_folder(user, shop)
+    expect(user.ok("ls", "teams/shop") == b"teams/shop/color\nteams/shop/db/\n")
+    expect([line.split()[-1] for line in user.ok("ls", "-lR").splitlines()] == shop)
+    user.fails(NOT_FOUND, "ls", "teams/shop/nothing")
+    user.fails(ERROR, "ls", "vault", says=['you have no read permission for any key under "vault/"'])
+    mixed = folders.User(sh.address, PHALANX_USER="mixed:m")
+    expect(mixed.ok("ls", "teams/bank/open") == b"teams/bank/open\n")
+    mixed.fails(NOT_FOUND, "ls", "empty")
+    folders.User(sh.address, PHALANX_USER="none:n").fails(ERROR, "ls", says=["no read permission"])
 
 
 @test
 def shows_details(story):
     sh = Shell(story.server().start().address)
-    folders.shows_details(sh)
+    sh.ok("put", "d/plain", "12345")
+    sh.ok("put", "d/sub/x", "1")
+    lease = sh.json("put", "d/leased", "123", "-ttl", "1h")["lease"]
+    sh.ok("put", "d/empty", "", "-lease", lease)
+    rows = [line.split() for line in sh.ok("ls", "-l", "d").decode().splitlines()]
+    expect([(row[0], row[1], row[4], row[5]) for row in rows]
+           == [("0", "5", "127.0.0.1", "d/empty"), ("3", "4", "127.0.0.1", "d/leased"),
+               ("5", "2", "127.0.0.1", "d/plain"), ("-", "-", "-", "d/sub/")], rows)
+    expect(all(3000 < int(row[2].removesuffix("s")) <= 3600 for row in rows[:2]) and rows[2][2] == "-", rows)
+    expect(rows[2][3] == sh.json("history", "d/plain", "-origin")["origin"]["time"][:19] + "Z", rows)
+    (item,) = sh.json("ls", "-l", "d/leased")["items"]
+    expect(item["lease"] == lease and item["ttl"] > 3000 and item["origin"]["address"] == "127.0.0.1", item)
     _, shown = Terminal(story, CLI, "ls", "-l", "d", "-addr", sh.address).finish()
     expect(shown.split()[:6] == ["SIZE", "REVISION", "TTL", "CHANGED", "BY", "KEY"], shown)
     sh.ok("compact", "5")
