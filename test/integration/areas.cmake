@@ -24,7 +24,7 @@ set(area_recovery "ownership|recover|restore|rebuild|repair|cut_short|startup|fr
 # src/auth, src/pki, src/rpc/transport
 set(area_security "^(access|audit|compromise|listeners|perimeter|protections|secrets|strangers)$|auth|tls|token|credentials|permissions|cluster_key|key_rotation")
 # src/store, src/runtime
-set(area_storage "crash|damage|defragment|disk|powercut|repair|^retention$|sandbox|stored_data|transient_errors")
+set(area_storage "crash|damage|defragment|disk|powercut|repair|^retention$|sandbox|stored_|transient_errors")
 
 function(phalanx_areas_of test ret_areas)
   string(REGEX REPLACE "^integration/|_test$" "" name ${test})

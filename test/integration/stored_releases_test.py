@@ -15,6 +15,9 @@ from support.story import ROOT, wait_until
 
 EXIT_INCOMPATIBLE = 15
 
+# The recorded history must not expire, however old it is.
+SETTINGS = {"HISTORY_MINUTES": 0}
+
 offline = Shell("")
 
 
@@ -58,7 +61,8 @@ def killed_directories_open(story):
     for folder in each_release(story, since=(2, 0)):
         expect(offline.json("snapshot", "inspect", str(folder / "directory"))["log_entries"] >= 20, "it was flushed")
         has_backup = (folder / "archive").exists()
-        server = story.server(folder / "directory", **archive_of(story, folder).settings if has_backup else {})
+        backup = archive_of(story, folder).settings if has_backup else {}
+        server = story.server(folder / "directory", **SETTINGS, **backup)
         expect_views(server.start(), folder / "views.json")
         if has_backup:  # it continues the archive
             server.put("upgraded", "yes")
@@ -70,7 +74,7 @@ def killed_directories_open(story):
 @test
 def snapshots_restore(story):
     for folder in each_release(story):
-        server = story.server()
+        server = story.server(**SETTINGS)
         restore(server, folder / "snapshot", "-no-bump")
         expect_views(server.start(), folder / "views.json")
         server.kill()
@@ -90,7 +94,7 @@ def exports_import(story):
 @test
 def archives_restore(story):
     for folder in each_release(story, since=(2, 2)):
-        archive, server = archive_of(story, folder), story.server()
+        archive, server = archive_of(story, folder), story.server(**SETTINGS)
         archive.json("verify")
         done = archive.run("restore", "-data-dir", server.data_dir, "-no-bump")
         expect(done.status == 0, done)
@@ -148,7 +152,7 @@ def a_directory_with_the_markers_of_2_4_is_neither_converted_nor_forced_again(st
 
 @test
 def a_snapshot_that_the_cli_of_1_0_saved_from_a_later_server_keeps_its_history(story):
-    folder, server = releases.unpack(story, "2.10.0"), story.server()
+    folder, server = releases.unpack(story, "2.10.0"), story.server(**SETTINGS)
     restore(server, folder / "wrapped", "-no-bump")
     expect_views(server.start(), folder / "wrapped.json")
 
