@@ -156,10 +156,10 @@ format: ## format all C files
 board: ## regenerate the Grafana dashboard, deploy/grafana.json
 	scripts/board.py >deploy/grafana.json
 
-alerts: ## copy the advice of docs/runbook.md into the Prometheus rules and `phalanx doctor`
+alerts: ## copy the advice of docs/reference/runbook.md into the Prometheus rules and `phalanx doctor`
 	scripts/alerts.py
 
-metrics-page: programs ## regenerate the tables of docs/metrics.md from the server's HELP texts
+metrics-page: programs ## regenerate the tables of docs/reference/metrics.md from the server's HELP texts
 	scripts/metrics_page.py build/bin/phalanx-server
 
 workflows: ## check the GitHub workflows with actionlint; needs micromamba
@@ -429,14 +429,14 @@ bench-dist: archive ## the same for the release archive
 	scripts/setup.sh test
 	BENCH_PROGRAMS=build/dist/root/bin BENCH_BEFORE=$${BENCH_BEFORE:-$$PWD/build/bin} test/bench/run.sh
 
-bench-page: archive ## measure the release archive and update docs/benchmarks.md; needs root and Go
+bench-page: archive ## measure the release archive and update docs/internals/benchmarks.md; needs root and Go
 	scripts/setup.sh test
 	test/bench/page.sh
 
-bench-wan: build ## measure lossy and broken links beside etcd, and update docs/benchmarks.md; needs root and Go
+bench-wan: build ## measure lossy and broken links beside etcd, and update docs/internals/benchmarks.md; needs root and Go
 	scripts/setup.sh test
 	etcd=$$(test/foreign/tools.sh etcd) && PATH=$$etcd:$$PATH \
-	  BENCH_PAGE=$${BENCH_PAGE:-docs/benchmarks.md} test/bench/wan.py
+	  BENCH_PAGE=$${BENCH_PAGE:-docs/internals/benchmarks.md} test/bench/wan.py
 
 bench-convert: programs ## convert 2 GiB of etcd's data, compared with a new member's catch-up; needs Go
 	scripts/setup.sh test

@@ -26,12 +26,12 @@ install(FILES ${manual}/_phalanx DESTINATION share/zsh/site-functions)
 install(FILES deploy/helm/phalanx/alerts.yaml deploy/grafana.json DESTINATION share/phalanx)
 install(DIRECTORY deploy/kubernetes deploy/helm DESTINATION share/phalanx)
 install(DIRECTORY proto/phalanx proto/etcd DESTINATION share/phalanx/proto FILES_MATCHING PATTERN *.proto)
-install(FILES README.md CHANGELOG.md SECURITY.md LICENSE deploy/phalanx.env
+install(FILES README.md CHANGELOG.md SECURITY.md LICENSE deploy/phalanx.env third_party/ADVISORIES.md
   DESTINATION share/doc/phalanx)
 install(DIRECTORY docs DESTINATION share/doc/phalanx
   FILES_MATCHING PATTERN *.md PATTERN *.png PATTERN client.py PATTERN client.js
   PATTERN main.go PATTERN go.mod PATTERN go.sum
-  PATTERN docs/examples/*/phalanx EXCLUDE PATTERN node_modules EXCLUDE)
+  PATTERN internals EXCLUDE PATTERN docs/examples/*/phalanx EXCLUDE PATTERN node_modules EXCLUDE)
 
 # The unit names the programs where they are installed, which is known only then.
 install(CODE "

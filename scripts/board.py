@@ -106,7 +106,7 @@ ROWS = {
                "Further voter failures that the quorum tolerates.", limit=1, is_least=True),
         figure("Alerts", "none",
                'count(ALERTS{alertname=~"Phalanx.+", alertstate="firing"}) or vector(0)',
-               "Of deploy/alerts.yaml; docs/runbook.md says what each means.", limit=1),
+               "Of deploy/alerts.yaml; docs/reference/runbook.md says what each means.", limit=1),
         figure("Writes", "wps", f"sum({rate('phalanx_raft_proposals_committed_total')})"),
         figure("Reads", "rps", f"sum({rate('phalanx_reads_total')})"),
         figure("Keys", "short", "max(phalanx_store_keys)"),

@@ -12,7 +12,7 @@
 # then two at once, are stopped or killed and started again. On the emulated
 # regions they may also be paused, cut off, heard or hearing no more, or slow to
 # reach; who answers reads changes meanwhile, and writes may wait for as long as
-# docs/read-leases.md says. Then what was written through each node is read
+# docs/reference/cluster.md says. Then what was written through each node is read
 # through every other, and everything that any client saw is checked for being
 # one order of operations (linearizability). The last line has the counts; the
 # exit status is 0 only if nothing was wrong.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the tables of docs/metrics.md from the HELP and TYPE lines that a server exports."""
+"""Writes the tables of docs/reference/metrics.md from the HELP and TYPE lines that a server exports."""
 
 import argparse
 import http.client
@@ -9,7 +9,7 @@ import subprocess
 import sys
 import tempfile
 
-PAGE = pathlib.Path(__file__).resolve().parents[1] / "docs/metrics.md"
+PAGE = pathlib.Path(__file__).resolve().parents[1] / "docs/reference/metrics.md"
 TABLE_HEAD = "| metric | type | description |\n|---|---|---|\n"
 
 # A metric goes under the first heading whose pattern matches the start of its name.
@@ -67,7 +67,7 @@ def main() -> None:
     if not arguments.check:
         PAGE.write_text(page)
     elif page != PAGE.read_text():
-        sys.exit("docs/metrics.md does not match the server's HELP texts: run `make metrics-page`")
+        sys.exit("docs/reference/metrics.md does not match the server's HELP texts: run `make metrics-page`")
 
 
 if __name__ == "__main__":

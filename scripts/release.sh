@@ -96,7 +96,7 @@ save_images() {
 # The packaged chart installs this release's image by default, and its alerts link to this release's runbook.
 package_chart() {
     local chart=build/chart
-    local runbook=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/v$version/docs/runbook.md
+    local runbook=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/v$version/docs/reference/runbook.md
     rm -rf $chart
     cp -rL deploy/helm/phalanx $chart
     sed -i "/^image:/,/^[a-z]/s|^  repository:.*|  repository: $image|" $chart/values.yaml

@@ -69,7 +69,7 @@ enum status protections_check_key(const struct settings *settings,
              "CLUSTER_KEY is unset or empty, but the node in %.200s had a cluster key, and would "
              "now serve everybody. Set CLUSTER_KEY or CLUSTER_KEY_FILE. To turn the key off, "
              "restart all nodes with CLUSTER_KEY=KEY,none, then with none,KEY, then without it "
-             "(docs/tls.md). If the key is lost, use a new one from `phalanx keygen`",
+             "(docs/reference/tls.md). If the key is lost, use a new one from `phalanx keygen`",
              settings->data_dir);
     return STATUS_INVALID;
 }

@@ -158,7 +158,7 @@ check_protections() { # the default of ALLOW_NONE_AUTHENTICATION; warn or refuse
     [ -n "${ETCD_ROOT_PASSWORD:-}" ] || is_yes "${ALLOW_NONE_AUTHENTICATION:-$1}" ||
         "$2" "set ETCD_ROOT_PASSWORD for a new store, or ALLOW_NONE_AUTHENTICATION=yes to serve anonymous clients"
     ! is_yes "${ETCD_DISASTER_RECOVERY:-}" ||
-        refuse "ETCD_DISASTER_RECOVERY is not supported: unset it, and use BACKUP_URL (docs/backup.md)"
+        refuse "ETCD_DISASTER_RECOVERY is not supported: unset it, and use BACKUP_URL (docs/reference/backup.md)"
 }
 
 # ETCD_CFG_NAME becomes the flag --name, so the server refuses a protection that it does not know.

@@ -1,4 +1,4 @@
-# Three nodes that find each other through the headless service; see docs/deployment.md.
+# Three nodes that find each other through the headless service; see docs/reference/platforms.md.
 apiVersion: v1
 kind: Service
 metadata:

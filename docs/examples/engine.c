@@ -1,5 +1,5 @@
 /* Three Raft engines on one thread elect a leader and commit one command. The network is an array,
- * and the disk syncs at once. docs/engine.md walks through it. */
+ * and the disk syncs at once. docs/internals/engine.md walks through it. */
 #include "raft/raft.h"
 
 #include <inttypes.h>

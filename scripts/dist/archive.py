@@ -98,7 +98,7 @@ def check_replacement() -> None:
     exported = re.findall(r"_ZN9grpc_core\w+", output_of("nm", "-D", "--defined-only", BUNDLE / "phalanx-server"))
     looked_up = output_of("readelf", "--relocs", "--wide", PREFIX / "lib/libgrpc.so").split()
     if len(exported) != 1 or exported[0] not in looked_up:
-        sys.exit('dist: gRPC does not call rpc__grpc_pressure(); see "Upgrading gRPC" in docs/design/rpc.md')
+        sys.exit('dist: gRPC does not call rpc__grpc_pressure(); see "Upgrading gRPC" in docs/internals/rpc.md')
 
 
 def keep_symbols() -> None:

@@ -4,7 +4,7 @@ Scanners have no advisories for a conda package URL, so they need these names.""
 
 import sys
 
-# Each name is vendor:product. An empty list means that no name is known; SECURITY.md lists those components.
+# Each name is vendor:product. An empty list means that no name is known; ADVISORIES.md lists those components.
 PRODUCTS = {
     "c-ares": ["c-ares:c-ares", "c-ares_project:c-ares"],
     "civetweb": ["civetweb_project:civetweb"],

@@ -1,6 +1,6 @@
 /* A backup archive in a directory or an S3 bucket: what it can restore, and reading it. It holds
  * bases (snapshots) and segments (committed log entries), of one cluster or of several.
- * docs/design/backup.md has the format; uploader.h writes it.
+ * docs/internals/backup.md has the format; uploader.h writes it.
  *
  * An archive belongs to one thread. After a failure, backup_problem() says what is wrong. */
 #ifndef PHALANX_BACKUP_ARCHIVE_H

@@ -1,5 +1,5 @@
 /* What is judged, by whom, and where it shows. Each rule has an alert in deploy/alerts.yaml, and
- * its advice in docs/runbook.md. */
+ * its advice in docs/reference/runbook.md. */
 #include "findings/internal.h"
 
 #define CRITICAL NODE_CRITICAL

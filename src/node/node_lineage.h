@@ -1,5 +1,5 @@
 /* How the clusters in one backup archive descend from each other. src/backup stores these facts,
- * and src/lifecycle decides by them. docs/design/restore.md has the rules. */
+ * and src/lifecycle decides by them. docs/internals/restore.md has the rules. */
 #ifndef PHALANX_NODE_LINEAGE_H
 #define PHALANX_NODE_LINEAGE_H
 

@@ -70,7 +70,7 @@
 #                those that are measured unasked, as filling etcd takes minutes
 #
 # etcd is measured beside it where it is in the PATH; both clusters are asked through etcd's API, by the
-# same client. The machine should be quiet. page.sh runs the parts of docs/benchmarks.md.
+# same client. The machine should be quiet. page.sh runs the parts of docs/internals/benchmarks.md.
 set -euo pipefail
 
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."

@@ -72,7 +72,7 @@ TROUBLES = {"killed": (Mesh.kill, Mesh.launch), "stopped": (Mesh.stop, Mesh.laun
 class Emulated:
     """Five regions in network namespaces (scripts/mesh.sh), of our own."""
 
-    # As docs/read-leases.md and docs/configuration.md say, the latter with a split vote; and two trips
+    # As docs/reference/cluster.md and docs/reference/settings.md say, the latter with a split vote; and two trips
     # around the world.
     stalls_s = (2.5 + 0.6, 13 + 9 + 0.6)
     large_every = 0

@@ -11,7 +11,7 @@ from support import expect
 
 
 def documented_values(heading):
-    return yaml.safe_load(manual.blocks(heading, "helm", "yaml")[0])
+    return yaml.safe_load(manual.blocks(heading, "yaml")[0])
 
 
 def put(release, flags=""):

@@ -14,7 +14,7 @@ def key_of(release):
 
 
 def install(release):
-    release.run(documented("Run on Kubernetes"))
+    release.run(documented("Kubernetes"))
     release.issue_certificate()
     release.resolve()
     release.expect_voters(3)

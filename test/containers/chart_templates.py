@@ -178,7 +178,7 @@ def limits_the_alerts_to_the_release(story):
 
 
 def links_the_alerts_to_the_chosen_runbook():
-    packaged, chosen = "file:///usr/share/doc/phalanx/docs/runbook.md", "https://example.com/runbook.md"
+    packaged, chosen = "file:///usr/share/doc/phalanx/docs/reference/runbook.md", "https://example.com/runbook.md"
     for value, page in (("", packaged), ("null", packaged), (chosen, chosen)):
         rendered = render("monitoring.rules=true", "monitoring.podMonitor=true", f"monitoring.runbookUrl={value}")
         for rule in spec_of(rendered, "PrometheusRule")["groups"][0]["rules"]:

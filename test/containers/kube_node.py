@@ -140,7 +140,7 @@ class Node:
 
     def write_patch(self, suffix=""):
         """The manual's. Returns its image, whose tag ends in `suffix`."""
-        patch = manual.blocks("kubeadm", "kubernetes", "yaml")[0]
+        patch = manual.blocks("kubeadm", "yaml")[0]
         image = re.search(r"\S+/phalanx:\S+", patch)[0]
         self.tag_phalanx(image + suffix)
         self.run(f"mkdir -p {PATCHES} && cat >{PATCHES}/etcd+json.yaml", patch.replace(image, image + suffix))

@@ -4,11 +4,13 @@ import re
 
 from support.story import ROOT
 
+PAGES = [*ROOT.glob("docs/*.md"), ROOT / "docs/reference/chart.md", ROOT / "docs/reference/platforms.md"]
 
-def blocks(heading, page="deployment", language="sh"):
-    """The code blocks between this heading and the next."""
-    text = (ROOT / f"docs/{page}.md").read_text()
-    section = re.search(rf"(?ms)^#+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", text)[1]
+
+def blocks(heading, language="sh"):
+    """The code blocks between this heading and the next. Exactly one page must have the heading."""
+    pattern = rf"(?ms)^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)"
+    [section] = [section for page in PAGES for section in re.findall(pattern, page.read_text())]
     return re.findall(rf"(?ms)^```{language}\n(.*?)^```", section)
 
 

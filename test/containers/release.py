@@ -31,7 +31,7 @@ def etcd_folder():
 
 
 def documented(heading, index=0):
-    return manual.blocks(heading, "helm")[index]
+    return manual.blocks(heading)[index]
 
 
 def start_node(story):

@@ -12,7 +12,7 @@ import subprocess
 
 from support import expect, main, test
 from support.network import enter
-from support.story import ROOT, SERVER
+from support.story import SERVER
 
 DOC = pathlib.Path(SERVER).parents[1] / "share/doc/phalanx"
 COMPONENTS = {entry["name"]: entry for entry in json.loads((DOC / "sbom.cdx.json").read_text())["components"]}
@@ -75,10 +75,10 @@ def grype_reports_open_advisories_and_no_fixed_ones(story):
 
 
 @test
-def the_security_policy_names_each_component_that_no_scanner_matches(_):
-    policy = (ROOT / "SECURITY.md").read_text()
+def the_advisories_name_each_component_that_no_scanner_matches(_):
+    advisories = (DOC / "ADVISORIES.md").read_text()
     for name, entry in COMPONENTS.items():
-        expect("cpe" in entry or entry.get("purl", "").startswith("pkg:npm/") or f"`{name}`" in policy, name)
+        expect("cpe" in entry or entry.get("purl", "").startswith("pkg:npm/") or f"`{name}`" in advisories, name)
 
 
 @test

@@ -1,4 +1,4 @@
-"""The units and the pipeline of docs/coordination.md, as printed, with Debian's nginx and HAProxy and the least rights.
+"""The units and the pipeline of docs/use.md, as printed, with Debian's nginx and HAProxy and the least rights.
 
 Each case judges by what the hosts serve. node-1 is the canary, and also runs Phalanx and the pipeline. A boot stops the
 services, and then starts multi-user.target, so systemd orders them in one transaction."""
@@ -11,7 +11,7 @@ from support.pages import blocks
 from support.story import CLI, ROOT, SERVER, require, wait_until
 from systemd_host import start_hosts
 
-GUIDE = blocks(ROOT / "docs/coordination.md")
+GUIDE = blocks(ROOT / "docs/use.md")
 # The administrator's contexts are on no other machine.
 AS_ROOT = "export HOME=/tmp PHALANX_ADDR=10.0.0.1:9000 PHALANX_CLUSTER_KEY_FILE=/srv/cluster.key\n"
 START_CLUSTER = """(umask 077 && phalanx keygen >cluster.key)
@@ -90,7 +90,7 @@ class Fleet:
         return text.replace("web-", "node-")
 
     def printed(self, heading):
-        return self.adapted(manual.blocks(heading, "coordination")[0])
+        return self.adapted(manual.blocks(heading)[0])
 
     def install(self, host):
         stage = "canary" if host is self.first else "main"

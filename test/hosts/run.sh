@@ -3,9 +3,9 @@
 #
 #   run.sh file_systems [on_xfs|on_btrfs]   the storage tests on other file systems than ext4
 #   run.sh life                             one cluster under systemd, through the operator's pages
-#   run.sh systemd                          the variations of docs/systemd.md, and key rotations
+#   run.sh systemd                          the variations of docs/install.md, and key rotations
 #   run.sh mistakes                         the same hosts, with a new operator's mistakes
-#   run.sh mirror_units                     the units of docs/coordination.md, with nginx
+#   run.sh mirror_units                     the units of docs/use.md, with nginx
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 

@@ -14,20 +14,17 @@ import manual
 from engine import run
 from support import expect
 from support.s3 import Bucket
-from support.story import ROOT, SERVER, wait_until
+from support.story import SERVER, wait_until
 from systemd_host import start_hosts
 
 SETTINGS = "/etc/phalanx/phalanx.env"
 INSTALL = "Install a cluster"
-PAGES = ("install", "use", "operate", "recovery", "systemd")
 # A busy machine and the tests' own restarts cause these.
 OF_LOAD = {"PhalanxElections", "PhalanxSlowDisk", "PhalanxSlowCommits", "PhalanxCpuStarved"}
 
 
 def printed(heading, index=0, language="sh"):
-    """Exactly one page must have the recipe."""
-    [page] = [page for page in PAGES if f"# {heading}\n" in (ROOT / f"docs/{page}.md").read_text()]
-    return manual.blocks(heading, page, language)[index]
+    return manual.blocks(heading, language)[index]
 
 
 def printed_rollback(host, hosts):

@@ -1,4 +1,4 @@
-"""The variations of docs/systemd.md, and the rarer recipes, as printed. life_test.py has the usual ones."""
+"""The variations of docs/install.md, and the rarer recipes, as printed. life_test.py has the usual ones."""
 
 import re
 
@@ -205,7 +205,7 @@ class Rotation:
         self.name, self.old, self.new = name, old or key_of(host, name), host.run("phalanx keygen").strip()
 
     def keys(self, step):
-        listed = re.search(rf"(?m)^\| {step}\. .* \| `([A-Z,]+)` \|$", (ROOT / "docs/operate.md").read_text())[1]
+        listed = re.search(rf"(?m)^\| {step}\. .* \| `([A-Z,]+)` \|$", (ROOT / "docs/secure.md").read_text())[1]
         return listed.replace("OLD", self.old).replace("NEW", self.new)
 
     def edit(self, step):
@@ -311,7 +311,7 @@ def the_installed_cluster_replaces_the_keys_of_a_compromised_host(story):
     first, second, lost = hosts_with_a_backup(story)
     kept = [first, second]
     on_all(kept, Rotation(first, "CLUSTER_KEY").edit(3) + "systemctl restart phalanx")
-    first.run("phalanx put color blue -timeout 60s; " + manual.blocks("After a compromise", "users")[1])
+    first.run("phalanx put color blue -timeout 60s; " + manual.blocks("After a compromise")[1])
     on_all(kept, Rotation(first, "BACKUP_KEY").edit(2) + "systemctl restart phalanx")
     expect("all valid" in first.run("phalanx put secret later -timeout 60s; " + printed("Check the backup")))
     lost.run(f"! phalanx get secret -addr {first.address}:9000 -timeout 1s")

@@ -99,7 +99,7 @@ void faults_delay(struct cluster *cluster, const struct kv_request *request,
     }
 }
 
-/* A limit that docs/design/recovery.md states: an attempt without a witness, whose keys have all
+/* A limit that docs/internals/recovery.md states: an attempt without a witness, whose keys have all
  * been deleted, brings them back if it arrives after the comparison. */
 static bool is_beyond_guard(const struct delayed *slot) {
     bool may_have_compared = !world.follows || world.now_ms >= world.interrupt_at_ms;

@@ -196,7 +196,7 @@ def keeps_json_valid(story):
                              says="no longer valid JSON, in line 3")
     expect(draft.name == "settings.json" and sh.ok("get", "app/settings") == b'{"a": 1}')
     draft.write_text('{"a": 2}\n')
-    sh.saves("app/settings", "false", VISUAL=f"cp {draft}")  # as docs/cli.md advises
+    sh.saves("app/settings", "false", VISUAL=f"cp {draft}")  # as docs/reference/cli.md advises
     expect(sh.ok("get", "app/settings") == b'{"a": 2}')
     sh.ok("put", "motd", '"hello"')
     sh.loses_nothing(ERROR, "motd", """echo '"say "hi""' >"$1" """, text=b'"say "hi""\n', says="no longer valid JSON")

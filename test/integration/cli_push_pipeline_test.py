@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""deploy.sh of docs/coordination.md, with mirrors that serve nothing. test/hosts runs it with nginx and HAProxy."""
+"""deploy.sh of docs/use.md, with mirrors that serve nothing. test/hosts runs it with nginx and HAProxy."""
 import os
 import subprocess
 
@@ -10,7 +10,7 @@ from support.pages import DIE_WITH_US, blocks
 from support.shell import ERROR, OK
 from support.story import CLI, ROOT, wait_until
 
-SCRIPT = next(text for _, name, text in blocks(ROOT / "docs/coordination.md") if name == "deploy.sh")
+SCRIPT = next(text for _, name, text in blocks(ROOT / "docs/use.md") if name == "deploy.sh")
 STAGES = {"web-1": "canary", "web-2": "main", "web-3": "main"}
 
 

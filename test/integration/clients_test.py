@@ -108,13 +108,13 @@ def grpcurl_works_by_reflection(story):
     expect("InvalidArgument" in refused.stderr and "key: must not be empty" in refused.stderr,
            refused.stderr)
     expect("phalanx-outcome: not-applied" in refused.stdout + refused.stderr, refused)
-    for page in ("clients", "tls"):
-        Session(story, {"grpcurl": program}).run(ROOT / f"docs/{page}.md")
+    for page in ("api", "tls"):
+        Session(story, {"grpcurl": program}).run(ROOT / f"docs/reference/{page}.md")
 
 
 @test
 def grpcurl_works_with_the_tls_flags_of_the_manual(story):
-    page = ROOT / "docs/clients.md"
+    page = ROOT / "docs/reference/api.md"
     server = launch(story.server(CLUSTER_KEY=OLD))
     wait_until_ready(server)
     session = Session(story, {"grpcurl": grpcurl(story)})
@@ -187,7 +187,7 @@ def grpc_js_works_by_the_proto_files(story):
 def etcd3_for_node_works_while_nodes_die(story):
     modules = from_npm(story)
     environment = {"NODE_PATH": modules, "PHALANX_ADDR": ""}  # the page must set the address itself
-    Session(story, {"etcd3": require("node")}, environment).run(ROOT / "docs/coordination.md")
+    Session(story, {"etcd3": require("node")}, environment).run(ROOT / "docs/use.md")
     cluster = story.cluster(3, **STEADY).start()
     client = subprocess.Popen(
         [*DIE_WITH_THE_TEST, "node", str(ROOT / "test/integration/support/etcd3.js"),

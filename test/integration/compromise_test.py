@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The steps of "After a compromise", as docs/users.md prints them, lock an intruder out."""
+"""The steps of "After a compromise", as docs/secure.md prints them, lock an intruder out."""
 
 import os
 import re
@@ -13,7 +13,7 @@ from support.story import CLI, ROOT, wait_until
 
 
 def printed_steps():
-    section = (ROOT / "docs/users.md").read_text().split("\n## After a compromise\n")[1].split("\n## ")[0]
+    section = (ROOT / "docs/secure.md").read_text().split("\n## After a compromise\n")[1].split("\n## ")[0]
     return [text for _, _, text in FENCE.findall(section)]
 
 

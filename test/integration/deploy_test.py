@@ -191,7 +191,7 @@ def alerts_ask_for_what_is_measured_and_are_explained(story):
     alerts = text("deploy/alerts.yaml")
     names = set(re.findall(r"(?m)^ +- alert: (\w+)$", alerts))
     expect(len(names) >= 5, names)
-    guide = text("docs/runbook.md")
+    guide = text("docs/reference/runbook.md")
     explained = set(re.findall(r"(?m)^## (Phalanx\w+)$", guide))
     expect(explained == names, explained ^ names)
     metrics = story.server().start().http("/metrics")[1]
@@ -233,8 +233,7 @@ def grafanas_board_is_what_its_script_prints(story):
 @test
 def the_guide_has_the_servers_timings_and_settings(story):
     usual = defaults()
-    pages = ("configuration", "deployment", "discovery", "leader-placement", "membership",
-             "monitoring", "recovery", "sizing", "upgrades")
+    pages = ("reference/settings", "reference/cluster", "reference/sizing", "operate", "recovery")
     guide = "".join(text(f"docs/{page}.md") for page in pages)
     tick = int(usual["TICK_MS"])
     for name in ("HEARTBEAT", "ELECTION"):

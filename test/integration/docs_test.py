@@ -12,7 +12,8 @@ from support.story import ROOT, SERVER
 
 GUIDES = [*PAGES, *(ROOT / name for name in ("CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md",
                                              "src/README.md", "src/backup/README.md", "test/README.md",
-                                             "test/guards.md", "test/tools.md", "third_party/README.md"))]
+                                             "test/guards.md", "test/tools.md", "third_party/README.md",
+                                             "third_party/ADVISORIES.md"))]
 
 
 def clients():
@@ -56,9 +57,9 @@ def settings_are_those_of_the_server(story):
     for index in reversed(range(1, len(told))):
         if told[index][:2] == ["", ""]:  # below a long name and its flag
             told[index - 1:index + 1] = [[*table_names[index - 1], *told[index][2:]]]
-    written = rows("docs/configuration.md", "Settings")
+    written = rows("docs/reference/settings.md", "Settings")
     for row in told:
-        expect(row in written, "docs/configuration.md lacks", row)
+        expect(row in written, "docs/reference/settings.md lacks", row)
     for row in written:
         expect(row in told, "the server's --help lacks", row)
 
@@ -67,7 +68,7 @@ def settings_are_those_of_the_server(story):
 def http_paths_are_those_of_the_server(story):
     server = story.server().start()
     listed = [line for line in server.http("/")[1].splitlines() if line.startswith("/")]
-    written = [row[0] for row in rows("docs/http.md", "Paths")]
+    written = [row[0] for row in rows("docs/reference/http.md", "Paths")]
     expect(written == ["/", *listed], listed)
     expect(server.http("/ok-to-stop")[0] in (409, 503), "a single node was spared")
     for path in set(written) - {"/ok-to-stop"}:
@@ -78,9 +79,9 @@ def http_paths_are_those_of_the_server(story):
 @test
 def metrics_reference_matches_the_server(story):
     served = set(re.findall(r"(?m)^# TYPE (\w+) (\w+)$", story.server().start().http("/metrics")[1]))
-    written = set(re.findall(r"(?m)^\| `(\w+)` \| (\w+) \|", (ROOT / "docs/metrics.md").read_text()))
+    written = set(re.findall(r"(?m)^\| `(\w+)` \| (\w+) \|", (ROOT / "docs/reference/metrics.md").read_text()))
     expect(served, "/metrics is empty")
-    expect(served <= written, "docs/metrics.md lacks", served - written)
+    expect(served <= written, "docs/reference/metrics.md lacks", served - written)
     expect(written <= served, "/metrics lacks", written - served)
 
 
@@ -106,15 +107,15 @@ def expect_check_notices_edits(story, command, edits):
 @test
 def metric_descriptions_are_the_help_texts(story):
     expect_check_notices_edits(story, ["scripts/metrics_page.py", SERVER],
-                               [("docs/metrics.md", "| gauge | ", "| gauge | Edited. ")])
+                               [("docs/reference/metrics.md", "| gauge | ", "| gauge | Edited. ")])
 
 
 @test
 def alerts_and_doctor_have_the_runbooks_advice(story):
     expect_check_notices_edits(story, ["scripts/alerts.py"], [
-        ("docs/runbook.md", "**Action:** ", "**Action:** first "),
-        ("docs/runbook.md", "**Action:** ", ""),
-        ("docs/runbook.md", "## PhalanxNoLeader", "## PhalanxRenamed"),
+        ("docs/reference/runbook.md", "**Action:** ", "**Action:** first "),
+        ("docs/reference/runbook.md", "**Action:** ", ""),
+        ("docs/reference/runbook.md", "## PhalanxNoLeader", "## PhalanxRenamed"),
         ("deploy/helm/phalanx/alerts.yaml", "#phalanxnoleader", "#alerts"),
         ("src/findings/advice.c", "quorum", "majority")])
 
@@ -131,8 +132,8 @@ def every_alert_links_to_its_section_of_the_runbook(_story):
 @test
 def secrets_get_a_cluster_key_on_a_machine_without_the_cli(story):
     """kubectl would store the empty output of a missing command, and a server takes that for no key."""
-    for page in "deployment", "helm":
-        value = re.search(r"kubectl create secret .*CLUSTER_KEY=(.*)", (ROOT / f"docs/{page}.md").read_text())[1]
+    for page in "platforms", "chart":
+        value = re.search(r"kubectl create secret .*CLUSTER_KEY=(.*)", (ROOT / f"docs/reference/{page}.md").read_text())[1]
         key = subprocess.check_output(["sh", "-c", f"phalanx() {{ return 127; }}; printf %s {value}"], text=True)
         issued = story.cli("cert", "shop", "-dir", story.directory / page, PHALANX_CLUSTER_KEY=key)
         expect(issued.status == 0, page, issued)
@@ -180,10 +181,30 @@ def files_that_are_named_exist(story):
 
 @test
 def index_lists_every_page(story):
-    index = ROOT / "docs/README.md"
-    listed = {(index.parent / name).resolve() for name in re.findall(r"\]\(([^)#]+)", index.read_text())}
-    missing = {page.resolve() for page in PAGES if page != index} - listed
-    expect(not missing, "docs/README.md lacks", missing)
+    indexes = {ROOT / "docs/README.md", ROOT / "docs/internals/README.md"}
+    listed = {(index.parent / name).resolve() for index in indexes
+              for name in re.findall(r"\]\(([^)#]+)", index.read_text())}
+    missing = {page.resolve() for page in PAGES if page not in indexes} - listed
+    expect(not missing, "the indexes lack", missing)
+
+
+@test
+def addresses_in_messages_and_alerts_lead_somewhere(_story):
+    """A message names a section as PAGE#anchor, or as 'Heading' in PAGE."""
+    address = r"""(?:['"]([A-Z][\w ]+)\\?['"] in )?(docs/[\w/-]+\.md)(?:#([\w-]+))?"""
+    files = [file for top in ("cmd", "deploy", "src") for file in (ROOT / top).rglob("*") if file.is_file()]
+    found = [(file, *parts) for file in files for parts in re.findall(address, file.read_text(errors="replace"))]
+    expect(found)
+    for file, heading, page, anchor in found:
+        expect((ROOT / page).exists(), file, "names", page)
+        section = anchor or heading.lower().replace(" ", "-")
+        expect(not section or section in anchors(ROOT / page), file, "names", section, "in", page)
+
+
+@test
+def the_guides_can_be_read_in_two_hours(_story):
+    words = sum(len(page.read_text().split()) for page in ROOT.glob("docs/*.md"))
+    expect(words <= 22_000, words, "words: move the details to docs/reference")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What rests on gRPC's private interfaces has its effect. docs/design/rpc.md lists them.
+"""What rests on gRPC's private interfaces has its effect. docs/internals/rpc.md lists them.
 
 The differences show on the release build, which `make test-all` runs this on."""
 import contextlib

@@ -116,7 +116,7 @@ def a_tag_is_published_under_the_name_of_the_repository(story):
     expect(checkout.read("build/programs/helm") == STAND_IN, "the images are not made from the archive")
     expect("secret" not in calls, "the token is in a command line")
     expect(f"\n  repository: {IMAGE}\n" in checkout.read("build/chart/values.yaml"))
-    expect(re.search(r"\n  runbookUrl: https://\S+/blob/v[\d.]+/docs/runbook.md ",
+    expect(re.search(r"\n  runbookUrl: https://\S+/blob/v[\d.]+/docs/reference/runbook.md ",
                      checkout.read("build/chart/values.yaml")))
     notes = checkout.read("notes").strip()
     expect(notes == "- [new](https://forge.invalid/Some-Owner/Fork/blob/v9.8.7/docs/a.md#b)", notes)

@@ -91,7 +91,8 @@ class Checkout:
 
     def __init__(self, story):
         self.root = story.directory
-        copy_into(self.root, "scripts/verify.sh", "scripts/verify_preflight.sh", "docs/benchmarks.md", ".gitignore")
+        copy_into(self.root, "scripts/verify.sh", "scripts/verify_preflight.sh", "docs/internals/benchmarks.md",
+                  ".gitignore")
         write_script(self.root / "scripts/setup.sh", 'echo "$1" >>build/installed')
         self.mock(**READY_MACHINE)
         for name in REAL_TOOLS:
@@ -202,8 +203,8 @@ def a_late_fix_keeps_the_other_results_and_marks_them(story):
 @test
 def a_row_runs_again_after_any_file_changed(story):
     checkout = Checkout(story)
-    checkout.commit("docs/systemd.md", "systemctl start phalanx")
-    page = checkout.root / "docs/systemd.md"
+    checkout.commit("docs/install.md", "systemctl start phalanx")
+    page = checkout.root / "docs/install.md"
     checkout.verify("systemd")
     for change in (lambda: page.write_text(""), lambda: page.chmod(0o755), page.unlink,
                    (checkout.root / "README.md").touch):

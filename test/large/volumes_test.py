@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""With default settings and a backup, a volume holds the share of live data that docs/sizing.md states.
+"""With default settings and a backup, a volume holds the share of live data that docs/reference/sizing.md states.
 
 Random overwrites must not fail, and must leave the space that each kind of repair needs. The volumes have
 as much free space as those of Fly.io. PHALANX_LIVE_PERCENT tries another share."""

@@ -1,4 +1,4 @@
-"""A secure cluster with a backup goes to this version, back, and forward again, as docs/upgrades.md says.
+"""A secure cluster with a backup goes to this version, back, and forward again, as docs/operate.md says.
 
 run.sh builds the previous server, and names it in PHALANX_PREVIOUS."""
 

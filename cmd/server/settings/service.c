@@ -56,7 +56,7 @@ static void check_key_file(const char *name, const char *path, char *problem) {
         return;
     SAY(problem,
         "%s: only root can read %.400s, and phalanx.service runs as another user; see \"Keep the "
-        "keys in files\" in docs/systemd.md",
+        "keys in files\" in docs/secure.md",
         name, path);
 }
 
@@ -64,7 +64,7 @@ static void check_key_file(const char *name, const char *path, char *problem) {
 static void check_rights(const struct settings *s, char *problem) {
     if (getenv("DATA_DIR") && strncmp(s->data_dir, STATE_DIRECTORY, strlen(STATE_DIRECTORY)) != 0)
         SAY(problem, "DATA_DIR: without ReadWritePaths, phalanx.service can write only "
-                     "to " STATE_DIRECTORY "; see \"Use a separate volume\" in docs/systemd.md");
+                     "to " STATE_DIRECTORY "; see \"Use a separate volume\" in docs/install.md");
     check_key_file("JWT_KEY", s->jwt_key, problem);
     check_key_file("PEER_TLS_KEY", s->peer_tls_key, problem);
     check_key_file("TLS_KEY", s->tls_key, problem);

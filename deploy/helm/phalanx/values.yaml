@@ -1,4 +1,4 @@
-# docs/helm.md explains these values.
+# docs/reference/chart.md explains these values.
 
 # The number of voters. The membership follows it.
 replicas: 3
@@ -77,7 +77,7 @@ monitoring:
   rules: false
   interval: 30s
   labels: {}  # those by which your Prometheus selects monitors and rules
-  runbookUrl: ""  # a web address of docs/runbook.md, for the links in alerts
+  runbookUrl: ""  # a web address of docs/reference/runbook.md, for the links in alerts
 
 rbac:
   # A Role that lets the pods read their own namespace and number of replicas. Without it, you have to

@@ -1,5 +1,5 @@
 /* Links, as their files share them. Private to the room. They are no streams of stream.h, which is
- * for clients: docs/design/rpc.md says why.
+ * for clients: docs/internals/rpc.md says why.
  *
  *   link.c      a link's life, and the batches that carry it
  *   link_send.c what waits to be sent

@@ -25,7 +25,7 @@ def write_patch(host):
     folder = host.root / "etc/patches"
     folder.mkdir()
     if host.is_patched:
-        page = (ROOT / "docs/kubernetes.md").read_text()
+        page = (ROOT / "docs/from-etcd.md").read_text()
         (folder / "etcd+json.yaml").write_text(re.search("```yaml\n(.*?)```", page, re.DOTALL)[1])
 
 

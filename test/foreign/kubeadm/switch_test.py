@@ -10,7 +10,7 @@ from support.story import ROOT
 
 def change_image(host):
     """The manual's command. The kubelet then restarts the pod."""
-    command = re.search(r"^sed .*", (ROOT / "docs/kubernetes.md").read_text(), re.MULTILINE)[0]
+    command = re.search(r"^sed .*", (ROOT / "docs/from-etcd.md").read_text(), re.MULTILINE)[0]
     expect(host.attempt("sh", "-c", command).returncode == 0, command)
     host.stop("etcd", is_graceful=True)
     host.start("etcd")

@@ -34,7 +34,7 @@ FENCE = re.compile(r"^```(\S*) ?(.*)\n((?:.*\n)*?)^```$", re.MULTILINE)
 RUNS = re.compile(r"^```(console|sh (run|server|check))", re.MULTILINE)
 
 INDEX = ROOT / "docs/README.md"
-EXAMPLE_NODE = "](README.md#the-example-node)"
+EXAMPLE_NODE = "README.md#the-example-node)"
 
 # All but the last digit of the ports that the pages use.
 TENS = ("900", "910", "808", "818")

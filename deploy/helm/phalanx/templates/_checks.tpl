@@ -103,7 +103,7 @@ takeover, the Services would lose their pods.
 {{- $values := .root.Values -}}
 {{- $size := (first .live.spec.volumeClaimTemplates).spec.resources.requests.storage -}}
 {{- if and (not $values.takeover.statefulSet) (ne (include "phalanx.quantity" $size) (include "phalanx.quantity" $values.storage.size)) -}}
-{{- fail (printf "Kubernetes cannot change the volumes of a StatefulSet. Set storage.size=%s, or see 'Enlarge the volumes' in docs/helm.md." $size) -}}
+{{- fail (printf "Kubernetes cannot change the volumes of a StatefulSet. Set storage.size=%s, or see 'Enlarge the volumes' in docs/operate.md." $size) -}}
 {{- end -}}
 {{- end }}
 
@@ -169,6 +169,6 @@ current rollout is stuck, and can be reverted.
 {{- if not (or $old $new) -}}
 {{- fail (printf "The cluster uses %s, which is missing. Create it again; a running pod has the key in /etc/phalanx/CLUSTER_KEY." $was) -}}
 {{- else if not $hasCommonKey -}}
-{{- fail (printf "The cluster uses %s, and these values do not. Pass --reuse-values or the earlier setting. To change the key, see docs/helm.md." $was) -}}
+{{- fail (printf "The cluster uses %s, and these values do not. Pass --reuse-values or the earlier setting. To change the key, see docs/reference/chart.md." $was) -}}
 {{- end -}}
 {{- end }}
