@@ -114,6 +114,18 @@ def an_empty_secret_refuses_the_start(story):
 
 
 @test
+def an_empty_backup_key_file_does_not_stop_a_node_that_has_data(story):
+    node = story.server().start()
+    node.terminate()
+    backup, file = story.directory / "backup", story.directory / "key"
+    file.touch()
+    node.settings.update(BACKUP_URL=backup.as_uri(), BACKUP_KEY_FILE=file)
+    node.start().put("key", "value")
+    node.wait_for_log("must hold")
+    expect(not [path for path in backup.rglob("*") if path.is_file()], "it has uploaded without a key")
+
+
+@test
 def warns_of_an_empty_protection_and_of_a_key_file_that_everybody_can_read(story):
     node = story.server()
     for name in ("TLS_CERT", "TLS_CRL"):

@@ -71,6 +71,11 @@ def wait_until_ready(pods):
 
 
 @test
+def no_pod_starts_without_the_secret(_story):
+    expect(CONTAINER["envFrom"] == [{"secretRef": {"name": "phalanx"}}], CONTAINER["envFrom"])
+
+
+@test
 def pods_form_a_cluster_and_survive_a_rolling_update_with_new_addresses(story):
     service = next(item["spec"] for item in OBJECTS if item["metadata"]["name"] == SET["serviceName"])
     expect(service["clusterIP"] == "None" and service["publishNotReadyAddresses"], service)
