@@ -1,6 +1,6 @@
 phalanx_program(phalanx cli
   FOLDERS line output client shared shared/* complete
-    keys keys/* history config config/* coordination monitoring monitoring/* maintenance backup migration
+    keys keys/* changes config config/* coordination monitoring monitoring/* maintenance backup migration
     membership security setup
   PRIVATE json-c sodium z
   ROOMS about backup debug findings health rpc pki gossip recovery etcd_data store kv raft ground)

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "phalanx/history/timeline.h"
+#include "phalanx/changes/timeline.h"
 
 #define REVISIONS 6
 

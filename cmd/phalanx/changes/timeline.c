@@ -1,4 +1,4 @@
-#include "phalanx/history/timeline.h"
+#include "phalanx/changes/timeline.h"
 
 #include "base/check.h"
 
