@@ -17,6 +17,7 @@ from support.history import Clients, History  # noqa: E402
 from support.mesh import Mesh  # noqa: E402
 from support.proto import cluster as messages  # noqa: E402
 from support.proto import etcd_cluster  # noqa: E402
+from support.shell import Shell  # noqa: E402
 from support.story import SERVER, wait_until  # noqa: E402
 
 PREVIOUS = os.environ["PHALANX_PREVIOUS"]
