@@ -165,14 +165,19 @@ static enum status inspect_leases(struct kv_inspector *in) {
     return status == STATUS_STALE ? STATUS_OK : status;
 }
 
-/* ---- What the caller may read ---------------------------------------------------------------- */
+/* ---- What the caller may read and write ------------------------------------------------------ */
 
 static enum status inspect_readable(struct kv_inspector *in) {
-    size_t count = 0;
+    struct kv_inspected *result = in->result;
+    size_t readable_count = 0, writable_count = 0;
     enum status status =
-        kv__permission_readable(in->m, in->pin->request, &in->result->readable, &count);
-    in->result->readable_count = least(count, READABLE_MAX);
-    in->result->has_more = count > READABLE_MAX;
+        kv__permission_readable(in->m, in->pin->request, &result->readable, &readable_count);
+    if (status == STATUS_OK) /* the same user, so the readable spans stay valid */
+        status =
+            kv__permission_writable(in->m, in->pin->request, &result->writable, &writable_count);
+    result->readable_count = least(readable_count, READABLE_MAX);
+    result->writable_count = least(writable_count, READABLE_MAX);
+    result->has_more = readable_count > READABLE_MAX || writable_count > READABLE_MAX;
     return status;
 }
 
@@ -196,6 +201,7 @@ static enum status inspect(struct kv_pin *pin, struct kv_inspected **ret_result)
     case KV_INSPECT_VERSIONS: return inspect_versions(&in);
     case KV_INSPECT_READABLE: return inspect_readable(&in);
     case KV_INSPECT_CHANGES: return kv__inspect_changes(&in);
+    case KV_INSPECT_DELETED: return kv__inspect_deleted(&in);
     }
     return STATUS_INVALID;
 }

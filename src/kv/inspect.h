@@ -14,10 +14,13 @@ enum kv_inspection_kind {
     KV_INSPECT_LOCKS,
     KV_INSPECT_LEASES,   /* all leases: the prefix is empty */
     KV_INSPECT_VERSIONS, /* the versions of one key: the prefix is that key */
-    KV_INSPECT_READABLE, /* the keys that the caller may read; a login is enough */
+    KV_INSPECT_READABLE, /* the keys that the caller may read and write; a login is enough */
     /* The changes of the key that the prefix names, and of the keys in that folder. Keys that the
      * caller may not read are left out. */
     KV_INSPECT_CHANGES,
+    /* The deleted keys of a prefix whose deletion is still in the history. Keys that the caller may
+     * not read are left out, and so are those of more than KEY_BYTES_MAX bytes. */
+    KV_INSPECT_DELETED,
 };
 
 /* A change in the history: its revision, and its position among the changes of that revision. */
@@ -35,6 +38,7 @@ struct kv_inspection {
     struct kv_history_place start; /* changes: where the page begins; zeros: at the newest */
     int64_t after_revision;        /* changes: only those of later revisions */
     bool wants_values;             /* changes: with the old and the new value */
+    struct bytes first_key;        /* deleted: where the page begins; empty: at the prefix */
     uint8_t end[KEY_BYTES_MAX];    /* memory for the request's span */
 };
 
@@ -151,6 +155,11 @@ struct kv_inspected {
     size_t version_count;
     const struct kv_span *readable; /* in order; an empty end is the end of all keys */
     size_t readable_count;
+    const struct kv_span *writable; /* likewise */
+    size_t writable_count;
+    struct bytes *deleted_keys; /* in order */
+    size_t deleted_count;
+    struct bytes next_key; /* with `has_more`: the start of the next page of deleted keys */
     struct kv_listed_change *changes; /* the newest revision first */
     size_t change_count;
     struct kv_history_place next; /* with `has_more`: the start of the next page of changes */

@@ -38,5 +38,6 @@ MUST_USE enum status kv__inspect_versions(struct kv_inspector *in, struct kv_pla
 MUST_USE enum status kv__inspect_usage(struct kv_inspector *in);
 MUST_USE enum status kv__inspect_locks(struct kv_inspector *in);
 MUST_USE enum status kv__inspect_changes(struct kv_inspector *in);
+MUST_USE enum status kv__inspect_deleted(struct kv_inspector *in);
 
 #endif

@@ -26,4 +26,8 @@ MUST_USE enum status kv__permission_step(struct kv_machine *m, const struct kv_r
 MUST_USE enum status kv__permission_readable(struct kv_machine *m, const struct kv_request *request,
                                              const struct kv_span **ret_spans, size_t *ret_count);
 
+/* Likewise for the keys that the caller may write. */
+MUST_USE enum status kv__permission_writable(struct kv_machine *m, const struct kv_request *request,
+                                             const struct kv_span **ret_spans, size_t *ret_count);
+
 #endif
