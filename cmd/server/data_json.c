@@ -1,26 +1,18 @@
 #include "server/data_json.h"
 
 #include "base/json.h"
+#include "base/wire.h"
 
 /* Values are truncated: the replica's thread prints them, and a page must fit a gRPC message. */
 #define SHOWN_VALUE_BYTES_MAX (16 * KIB)
 #define SINGLE_VALUE_BYTES_MAX (256 * KIB)
 #define SHOWN_BYTES_MAX (20 * SHOWN_VALUE_BYTES_MAX)
 
-static void put_hex(struct json *j, const char *name, struct bytes key) {
-    static const char digits[] = "0123456789abcdef";
-    char hex[2 * KEY_BYTES_MAX];
-    CHECK(key.len <= KEY_BYTES_MAX);
-    for (size_t i = 0; i < 2 * key.len; i++)
-        hex[i] = digits[key.data[i / 2] >> (i % 2 ? 0 : 4) & 15];
-    json_bytes(j, name, bytes_of(hex, 2 * key.len));
-}
-
 /* Writes a key as text and in hex. Links use the hex, as the text is ambiguous for binary keys. */
 static void put_key(struct json *j, struct bytes key, bool is_cut) {
     size_t len = least(key.len, KEY_BYTES_MAX);
     json_bytes(j, "key", bytes_of(key.data, len));
-    put_hex(j, "key_hex", bytes_of(key.data, len));
+    json_hex_bytes(j, "key_hex", bytes_of(key.data, len));
     json_bool(j, "key_is_cut", is_cut || len < key.len);
 }
 
@@ -118,18 +110,22 @@ static bool is_shown_as_utf8(struct bytes value, size_t value_bytes_max) {
     return step > 0;
 }
 
-static void put_version(struct json *j, const char *name, const struct kv_revision *version,
-                        size_t value_bytes_max) {
-    const struct bytes value = version->item.value;
-    json_open(j, name, '{');
-    json_i64(j, "revision", version->item.mod_revision);
-    json_i64(j, "version", version->item.version);
-    json_bool(j, "deleted", version->is_deletion);
+static void put_value(struct json *j, struct bytes value, size_t value_bytes_max) {
     json_bytes(j, "value", bytes_of(value.data, least(value.len, value_bytes_max)));
     json_u64(j, "value_bytes", value.len);
     json_bool(j, "value_is_cut", value.len > value_bytes_max);
     json_bool(j, "value_is_utf8", is_shown_as_utf8(value, value_bytes_max));
+}
+
+static void put_version(struct json *j, const char *name, const struct kv_revision *version,
+                        size_t value_bytes_max) {
+    json_open(j, name, '{');
+    json_i64(j, "revision", version->item.mod_revision);
+    json_i64(j, "version", version->item.version);
+    json_bool(j, "deleted", version->is_deletion);
+    put_value(j, version->item.value, value_bytes_max);
     json_hex(j, "lease", (uint64_t)version->item.lease);
+    json_bool(j, "is_lock", kv_item_is_lock(&version->item));
     put_author(j, &version->author);
     json_text(j, "cause", version->author.cause);
     json_close(j, '}');
@@ -142,17 +138,77 @@ static void put_versions(struct json *j, const struct kv_inspected *inspected) {
     json_close(j, ']');
 }
 
-static void put_readable(struct json *j, const struct kv_inspected *inspected) {
-    json_open(j, "readable", '[');
-    for (size_t i = 0; i < inspected->readable_count; i++) {
-        struct bytes key = inspected->readable[i].key, end = inspected->readable[i].end;
+/* A place in the history, as the pages of changes continue at it. */
+#define PLACE_BYTES 12
+
+bool data_json_read_place(struct bytes start, struct kv_history_place *ret_place) {
+    if (start.len != 0 && start.len != PLACE_BYTES)
+        return false;
+    struct wire_reader r = wire_reader_of(start);
+    *ret_place = (struct kv_history_place){0};
+    if (start.len > 0) {
+        ret_place->revision = (int64_t)wire_get_u64(&r);
+        ret_place->position = wire_get_u32(&r);
+    }
+    return true;
+}
+
+static void put_side(struct json *j, const char *name, bool exists, struct bytes value) {
+    if (!exists) {
+        json_null(j, name);
+        return;
+    }
+    json_open(j, name, '{');
+    put_value(j, value, SHOWN_VALUE_BYTES_MAX);
+    json_close(j, '}');
+}
+
+static void put_change(struct json *j, const struct kv_listed_change *change) {
+    char address[IP_TEXT_BYTES];
+    const struct kv_origin *origin = &change->origin;
+    json_open(j, NULL, '{');
+    json_i64(j, "revision", change->revision);
+    put_key(j, change->key, false);
+    put_side(j, "old", change->kind != KV_CHANGE_CREATE, change->previous_value);
+    put_side(j, "new", change->kind != KV_CHANGE_DELETE, change->value);
+    put_author(j,
+               &(struct kv_author){origin->at_ms, origin->user,
+                                   .address = bytes_of_text(ip_text(&origin->address, address))});
+    json_text(j, "cause", kv_cause_text(origin->cause));
+    json_close(j, '}');
+}
+
+static void put_changes(struct json *j, const struct kv_inspected *inspected) {
+    uint8_t next[PLACE_BYTES];
+    struct wire_writer w = wire_writer_of(next, sizeof next);
+    wire_put_u64(&w, (uint64_t)inspected->next.revision);
+    wire_put_u32(&w, inspected->next.position);
+    json_open(j, "changes", '[');
+    for (size_t i = 0; i < inspected->change_count; i++)
+        put_change(j, &inspected->changes[i]);
+    json_close(j, ']');
+    json_i64(j, "compacted_revision", inspected->compacted_revision);
+    json_hex_bytes(j, "next_hex", bytes_of(next, inspected->has_more ? sizeof next : 0));
+}
+
+static void put_spans(struct json *j, const char *name, const struct kv_span *spans, size_t count) {
+    json_open(j, name, '[');
+    for (size_t i = 0; i < count; i++) {
+        struct bytes key = spans[i].key, end = spans[i].end;
         bool is_prefix = end.len <= key.len || memcmp(end.data, key.data, key.len) != 0;
         json_open(j, NULL, '{');
         put_key(j, bytes_equal(key, kv_smallest_key()) && end.len == 0 ? end : key, false);
+        /* One byte more than a key of the page has is enough to compare the two. */
+        json_hex_bytes(j, "end_hex", bytes_of(end.data, least(end.len, KEY_BYTES_MAX + 1)));
         json_bool(j, "is_prefix", is_prefix);
         json_close(j, '}');
     }
     json_close(j, ']');
+}
+
+static void put_readable(struct json *j, const struct kv_inspected *inspected) {
+    put_spans(j, "readable", inspected->readable, inspected->readable_count);
+    put_spans(j, "writable", inspected->writable, inspected->writable_count);
 }
 
 static const struct {
@@ -164,6 +220,7 @@ static const struct {
     [KV_INSPECT_LEASES] = {"leases", put_leases},
     [KV_INSPECT_VERSIONS] = {"versions", put_versions},
     [KV_INSPECT_READABLE] = {"readable", put_readable},
+    [KV_INSPECT_CHANGES] = {"changes", put_changes},
 };
 
 bool data_json_find_view(const char *name, enum kv_inspection_kind *ret_kind) {
@@ -247,11 +304,17 @@ void data_json_list_key(struct json *j, const struct kv_response *scan, size_t i
     json_close(j, '}');
 }
 
+void data_json_list_deleted_key(struct json *j, struct bytes key) {
+    json_open(j, NULL, '{');
+    put_key(j, key, false);
+    json_close(j, '}');
+}
+
 void data_json_end_listing(struct json *j, struct bytes next, uint64_t scanned_count) {
     json_close(j, ']');
     json_u64(j, "scanned", scanned_count);
     json_bool(j, "more", next.len > 0);
-    put_hex(j, "next_hex", next);
+    json_hex_bytes(j, "next_hex", next);
     json_close(j, '}');
     text_put(j->w, "\n");
 }

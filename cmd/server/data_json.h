@@ -9,6 +9,9 @@
 /* False: no view has this name. */
 MUST_USE bool data_json_find_view(const char *name, enum kv_inspection_kind *ret_kind);
 
+/* Reads the `next_hex` of a page of changes; empty: the newest change. False: it is none. */
+MUST_USE bool data_json_read_place(struct bytes start, struct kv_history_place *ret_place);
+
 void data_json_print(enum kv_inspection_kind kind, const struct kv_inspected *inspected,
                      struct text_writer *w);
 
@@ -22,6 +25,7 @@ void data_json_print_version(const struct kv_inspected *inspected, struct text_w
  * if it is complete. `scanned_count` includes the keys that a search has passed over. */
 struct json data_json_begin_listing(int64_t revision, struct text_writer *w);
 void data_json_list_key(struct json *j, const struct kv_response *scan, size_t index);
+void data_json_list_deleted_key(struct json *j, struct bytes key);
 void data_json_end_listing(struct json *j, struct bytes next, uint64_t scanned_count);
 
 /* Prints a scan with a delimiter as one listing, in the order of the names. */

@@ -212,7 +212,9 @@ enum status server__browse(void *context, const struct debug_client *client, str
 
 /* What a page shows at once. */
 #define LOCKS_MAX 100
+#define CHANGES_MAX 10
 #define VALUES_MAX 1000
+#define GLANCE_VALUES_MAX 30
 #define TREE_ENTRIES_MAX 500
 
 struct view {
@@ -233,7 +235,11 @@ static bool read_query(const struct debug_query *query, struct kv_inspection *in
     inspection->limit = inspection->kind == KV_INSPECT_LOCKS ? LOCKS_MAX : 0;
     inspection->before = query->before;
     inspection->accepts_partial = true;
-    return true;
+    if (inspection->kind != KV_INSPECT_CHANGES)
+        return true;
+    inspection->limit = CHANGES_MAX;
+    inspection->wants_values = true;
+    return data_json_read_place(query->start, &inspection->start);
 }
 
 static void take_values(void *context, const struct kv_response *response) {
@@ -251,12 +257,15 @@ static void take_tree(void *context, const struct kv_response *response) {
     data_json_print_tree(response, view->w);
 }
 
-/* False: no view has this name. */
+/* False: no view has this name, or its start is invalid. */
 static bool make_request(const struct debug_query *query, struct view *view,
                          struct question *question) {
-    if (strcmp(query->view, "values") == 0) {
+    bool is_glance = strcmp(query->view, "glance") == 0;
+    if (is_glance || strcmp(query->view, "values") == 0) {
         question->request =
-            (struct kv_request){.operation = KV_SCAN, .is_stale = true, .limit = VALUES_MAX};
+            (struct kv_request){.operation = KV_SCAN,
+                                .is_stale = true,
+                                .limit = is_glance ? GLANCE_VALUES_MAX : VALUES_MAX};
         question->take = take_values;
         return find_range(&view->range, query->prefix, (struct bytes){0}, &question->request);
     }
@@ -329,11 +338,12 @@ int server__inspect(void *context, const struct debug_client *client,
     struct auth_login login;
     struct view view = {.w = w};
     struct question question = {.context = &view};
-    bool is_search = strcmp(query->view, "search") == 0;
+    bool is_search = key_search_is_view(query->view);
     if (!is_search && !make_request(query, &view, &question))
-        return fail(w, 400,
-                    "view must be tree, search, version, versions, values, readable, usage, locks "
-                    "or leases\n");
+        return fail(
+            w, 400,
+            "view must be tree, search, deleted, version, versions, changes, values, glance, "
+            "readable, usage, locks or leases, and start the next_hex of that view\n");
     enum status status = log_in(context, client, &login);
     question.request.caller = login.caller;
     if (status == STATUS_OK)

@@ -30,17 +30,29 @@ static void continue_at(struct key_search *search, struct bytes key) {
         memmove(search->next, key.data, key.len);
 }
 
+bool key_search_is_view(const char *view) {
+    return strcmp(view, "search") == 0 || strcmp(view, "deleted") == 0;
+}
+
 void key_search_init(struct key_search *search, const struct debug_query *query,
                      struct text_writer *w) {
-    *search =
-        (struct key_search){.prefix = query->prefix, .text_len = query->text.len, .json.w = w};
+    *search = (struct key_search){.prefix = query->prefix,
+                                  .wants_deleted = strcmp(query->view, "deleted") == 0,
+                                  .text_len = query->text.len,
+                                  .json.w = w};
     copy_in_lower_case(query->text, search->text);
     continue_at(search, query->start);
 }
 
 /* Only a scan with a delimiter skips the keys that the user may not read. This delimiter is as long
  * as the longest key, so it forms no folders that would hide keys. */
-struct kv_request key_search_request(const struct key_search *search) {
+struct kv_request key_search_request(struct key_search *search) {
+    if (search->wants_deleted) {
+        search->inspection =
+            (struct kv_inspection){KV_INSPECT_DELETED, search->prefix,
+                                   .first_key = bytes_of(search->next, search->next_len)};
+        return kv_inspection_request(&search->inspection, true);
+    }
     return (struct kv_request){.operation = KV_SCAN,
                                .is_stale = true,
                                .key = bytes_of(search->next, search->next_len),
@@ -51,21 +63,26 @@ struct kv_request key_search_request(const struct key_search *search) {
 }
 
 void key_search_take(struct key_search *search, const struct kv_response *response) {
+    const struct kv_inspected *deleted = search->wants_deleted ? response->inspected : NULL;
     if (!search->has_begun)
-        search->json = data_json_begin_listing(response->revision, search->json.w);
+        search->json = data_json_begin_listing(deleted ? deleted->revision : response->revision,
+                                               search->json.w);
     search->has_begun = true;
-    for (size_t i = 0; i < response->item_count; i++) {
-        struct bytes key = response->items[i].key;
+    for (size_t i = 0; i < (deleted ? deleted->deleted_count : response->item_count); i++) {
+        struct bytes key = deleted ? deleted->deleted_keys[i] : response->items[i].key;
         if (matches(search, key)) {
             if (search->match_count++ == MATCHES_MAX) {
                 continue_at(search, key);
                 return;
             }
-            data_json_list_key(&search->json, response, i);
+            if (deleted)
+                data_json_list_deleted_key(&search->json, key);
+            else
+                data_json_list_key(&search->json, response, i);
         }
         search->scanned_count++;
     }
-    continue_at(search, response->next);
+    continue_at(search, deleted ? deleted->next_key : response->next);
 }
 
 bool key_search_goes_on(const struct key_search *search) {

@@ -1,4 +1,5 @@
 /* /debug/data?view=search: finds keys by a part of their name, in either case of ASCII letters.
+ * view=deleted does the same for the deleted keys that still have a history.
  *
  * Names have no index, so a search scans them in order. It ends early at a number of matches, or
  * after some time, and then tells where to continue. The caller runs the scans. */
@@ -7,6 +8,7 @@
 
 #include "base/json.h"
 #include "debug/debug.h"
+#include "kv/inspect.h"
 #include "kv/kv.h"
 
 /* No scan starts later. `phalanx dashboard` gets no status during a search. */
@@ -14,7 +16,9 @@
 
 struct key_search {
     struct bytes prefix;
-    uint8_t text[KEY_BYTES_MAX]; /* in lower case */
+    bool wants_deleted;
+    struct kv_inspection inspection; /* of the deleted keys */
+    uint8_t text[KEY_BYTES_MAX];     /* in lower case */
     size_t text_len;
     uint8_t next[KEY_BYTES_MAX]; /* the first key that was not examined */
     size_t next_len;             /* 0 after a scan: no key is left */
@@ -25,12 +29,15 @@ struct key_search {
     struct json json;
 };
 
+/* Whether the view is a search. */
+bool key_search_is_view(const char *view);
+
 /* Borrows the query's prefix and `w`. */
 void key_search_init(struct key_search *search, const struct debug_query *query,
                      struct text_writer *w);
 
 /* The next scan, which borrows from the search. Pass its response to key_search_take(). */
-struct kv_request key_search_request(const struct key_search *search);
+struct kv_request key_search_request(struct key_search *search);
 void key_search_take(struct key_search *search, const struct kv_response *response);
 
 /* After a scan: whether keys are left, and no limit on keys or matches is reached. */

@@ -54,6 +54,17 @@ void json_hex(struct json *j, const char *key, uint64_t value) {
     text_put(j->w, "\"");
 }
 
+void json_hex_bytes(struct json *j, const char *key, struct bytes value) {
+    static const char digits[] = "0123456789abcdef";
+    json_begin_value(j, key);
+    text_put(j->w, "\"");
+    for (size_t i = 0; i < value.len; i++) {
+        const char pair[] = {digits[value.data[i] >> 4], digits[value.data[i] & 15]};
+        text_put_bytes(j->w, bytes_of(pair, sizeof pair));
+    }
+    text_put(j->w, "\"");
+}
+
 void json_null(struct json *j, const char *key) {
     json_begin_value(j, key);
     text_put(j->w, "null");

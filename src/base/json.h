@@ -21,6 +21,8 @@ void json_i64(struct json *j, const char *key, int64_t value);
 void json_bool(struct json *j, const char *key, bool value);
 /* Identities and hashes, as a text: numbers lose bits above 2^53 in most readers. */
 void json_hex(struct json *j, const char *key, uint64_t value);
+/* Two hexadecimal digits for each byte. */
+void json_hex_bytes(struct json *j, const char *key, struct bytes value);
 void json_null(struct json *j, const char *key);
 /* The number, or null for NODE_UNKNOWN. */
 void json_known(struct json *j, const char *key, uint64_t value);
