@@ -2,6 +2,7 @@
 
 #include "base/failure.h"
 #include "base/text.h"
+#include "phalanx/monitoring/dashboard_rollback.h"
 #include "phalanx/shared/folder/commit.h"
 
 #include <inttypes.h>
@@ -35,6 +36,12 @@ static void respond_with_revision(const struct edit *edit, int code, int64_t rev
     http_respond(edit->exchange, &response);
 }
 
+static void respond_with_line(const struct edit *edit, int code, const char *text) {
+    struct failure line = {0};
+    failure_print(&line, "%s\n", text);
+    http_respond_text(edit->exchange, code, line.text);
+}
+
 static int http_code_of(enum cli_exit end, enum rpc_code code) {
     if (end == CLI_EXIT_UNKNOWN)
         return 504;
@@ -51,9 +58,9 @@ static void respond_with_failure(const struct edit *edit, enum cli_exit end) {
         text = "that version is no longer in the history; `phalanx undo` can also read a backup";
     else if (code == RPC_NOT_FOUND)
         text = "the lease of that version has ended, so the key would have been deleted with it";
-    struct failure line = {0};
-    failure_print(&line, "%s\n", text);
-    http_respond_text(edit->exchange, http_code_of(end, code), line.text);
+    else if (code == RPC_PERMISSION_DENIED)
+        text = "this user lacks the permission for this change";
+    respond_with_line(edit, http_code_of(end, code), text);
 }
 
 /* ---- Writes ---------------------------------------------------------------------------------- */
@@ -74,14 +81,28 @@ static void swap_value(const struct edit *edit, struct bytes value, int64_t leas
                                    .keeps_lease = exists});
 }
 
+/* An absent parameter is 0. */
+static bool read_hex(const struct http_exchange *exchange, const char *name, uint64_t *ret_number) {
+    char digits[17] = "";
+    struct bytes text;
+    if (!http_parameter(exchange, name, digits, sizeof digits, &text) ||
+        strspn(digits, "0123456789abcdef") != text.len)
+        return false;
+    *ret_number = strtoull(digits, NULL, 16);
+    return true;
+}
+
 static void serve_put(const struct edit *edit) {
     struct bytes value;
-    if (!http_read_body(edit->exchange, edit->editor->value, VALUE_BYTES_MAX, &value))
+    uint64_t lease = 0;
+    if (!read_hex(edit->exchange, "lease", &lease))
+        http_respond_text(edit->exchange, 400, "lease must be a hexadecimal ID\n");
+    else if (!http_read_body(edit->exchange, edit->editor->value, VALUE_BYTES_MAX, &value))
         http_respond_text(edit->exchange, 400, "the value is incomplete, or larger than 1 MiB\n");
     else if (!text_is_utf8(value) || memchr(value.data, '\0', value.len) != NULL)
         http_respond_text(edit->exchange, 400, "the value is not text; use `phalanx put`\n");
     else
-        swap_value(edit, value, 0);
+        swap_value(edit, value, (int64_t)lease);
 }
 
 static void serve_delete(const struct edit *edit) {
@@ -124,15 +145,60 @@ static void serve_restore(const struct edit *edit) {
     swap_value(edit, bytes_of(editor->value, old->value.len), old->lease);
 }
 
+/* ---- A folder's rollback --------------------------------------------------------------------- */
+
+static void respond_with_preview(const struct edit *edit, const struct cli_rollback *rollback) {
+    char *body = NULL;
+    size_t len = 0;
+    struct text_writer w = text_writer_to(open_memstream(&body, &len));
+    CHECK(w.out != NULL);
+    cli_rollback_print(rollback, &w);
+    CHECK(fclose(w.out) == 0);
+    http_respond(edit->exchange,
+                 &(struct http_response){200, HTTP_JSON, .body = bytes_of(body, len)});
+    free(body);
+}
+
+static void roll_back(const struct edit *edit, bool is_preview) {
+    struct cli_caller *caller = edit->editor->caller;
+    struct cli_rollback rollback;
+    uint64_t digest = 0;
+    if (edit->revision == 0 || !read_hex(edit->exchange, "digest", &digest) ||
+        !cli_rollback_init(&rollback, COMMAND, edit->key)) {
+        http_respond_text(edit->exchange, 400, "a rollback needs a folder and a revision\n");
+        return;
+    }
+    enum cli_exit end = is_preview ? cli_rollback_preview(&rollback, caller, edit->revision)
+                                   : cli_rollback_commit(&rollback, caller, edit->revision, digest);
+    const char *message = rollback.changes.message.text;
+    if (end == CLI_EXIT_OK && is_preview)
+        respond_with_preview(edit, &rollback);
+    else if (end == CLI_EXIT_OK || end == CLI_EXIT_PRECONDITION)
+        respond_with_revision(edit, end == CLI_EXIT_OK ? 200 : 409, rollback.changes.revision);
+    else if (message[0] != '\0')
+        respond_with_line(edit, http_code_of(end, RPC_OK), message);
+    else
+        respond_with_failure(edit, end);
+    cli_rollback_close(&rollback);
+}
+
+static void serve_preview(const struct edit *edit) {
+    roll_back(edit, true);
+}
+
+static void serve_rollback(const struct edit *edit) {
+    roll_back(edit, false);
+}
+
 /* ---- Requests -------------------------------------------------------------------------------- */
 
 static const struct route {
     const char *path;
     void (*serve)(const struct edit *edit);
 } routes[] = {
-    {"/edit/put", serve_put},
-    {"/edit/delete", serve_delete},
-    {"/edit/restore", serve_restore},
+    {"/edit/put", serve_put},           {"/edit/delete", serve_delete},
+    {"/edit/restore", serve_restore},   {"/edit/preview", serve_preview},
+    {"/edit/rollback", serve_rollback},
 };
 
 static const struct route *find_route(const char *path) {

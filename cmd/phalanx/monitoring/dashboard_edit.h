@@ -1,13 +1,20 @@
 /* The writes of `phalanx dashboard -edit`. Each is a compare-and-swap with the user's credentials:
  *
- *     POST /edit/put?key=K&revision=R            the body is the new value, and must be text
+ *     POST /edit/put?key=K&revision=R&lease=L    the body is the new value, and must be text
  *     POST /edit/delete?key=K&revision=R
  *     POST /edit/restore?key=K&revision=R&at=A   the new value is the one that K had at revision A
  *
  * R is the key's modification revision as the user saw it, or 0 if the key did not exist. An
- * existing key keeps its lease, and a deleted key is restored with its old one.
+ * existing key keeps its lease. A new key gets the lease L, in hexadecimal and optional, and a
+ * deleted key is restored with its old one.
  *
- * The status is 200 if the key was changed, and 409 if it is no longer at revision R. Both have the
+ *     POST /edit/preview?key=F&revision=R             what would roll the folder F back to R
+ *     POST /edit/rollback?key=F&revision=R&digest=D   does that, as `cp F F -rev R -delete`
+ *
+ * A preview writes nothing. Its body has the changes with whole values, and their digest D. The
+ * rollback has a conflict unless it finds the same changes.
+ *
+ * The status is 200 if the key was changed, and 409 after a conflict. Both have the
  * body {"revision": N}, the store's revision afterward. Other responses are a line of text. After
  * 504, the write may have been applied. */
 #ifndef PHALANX_CLI_DASHBOARD_EDIT_H
