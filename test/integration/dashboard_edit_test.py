@@ -7,52 +7,12 @@ import urllib.parse
 
 from support import expect, main, test
 from support.browser import find_browser
-from support.cluster import STEADY
 from support.data_tab import DataTab, start_dashboard
-from support.keyed import OLD, Nodes
+from support.editing import COLLEAGUE, MARKUP, SecureCluster, open_alone
 from support.queue import grant
 from support.scene import ask
-from support.shell import NOT_FOUND, OK, run
+from support.shell import NOT_FOUND
 from support.story import wait_until
-
-MARKUP = '<img src="x" class="evil">'
-COLLEAGUE = "<i class=evil>ops"
-
-
-class SecureCluster:
-    """Three nodes with a cluster key and users. `deploy` may write shop/ and read shared/."""
-
-    def __init__(self, story):
-        find_browser()
-        self.story = story
-        self.nodes = Nodes(story, 3, CLUSTER_KEY=OLD, BCRYPT_COST=4, **STEADY).start()
-        for words in ("user add root -no-password", "user grant root root", "role add shop",
-                      "role grant shop readwrite shop/ -prefix", "role grant shop read shared/ -prefix",
-                      "user add deploy:d", "user grant deploy shop", f"user|add|{COLLEAGUE}:o",
-                      f"user|grant|{COLLEAGUE}|shop", "put shared/motd hello", "put secret/token 1", "auth enable"):
-            self.ok(*words.split("|" if "|" in words else " "))
-
-    def run(self, *words):
-        return run(*words, "-timeout", "60s", PHALANX_ADDR=self.nodes[0].address, PHALANX_CLUSTER_KEY=OLD)
-
-    def ok(self, *words):
-        status, out, err = self.run(*words)
-        expect(status == OK, words, err)
-        return out.decode()
-
-    def as_colleague(self, *words):
-        self.ok(*words, "-user", f"{COLLEAGUE}:o")
-
-    def open_tab(self):
-        command = start_dashboard(self.story, self.nodes[1].address, "-edit", "-user", "deploy:d",
-                                  PHALANX_CLUSTER_KEY=OLD)
-        return DataTab(self.story, command.url)
-
-
-def open_alone(story):
-    find_browser()
-    server = story.server().start()
-    return server, DataTab(story, start_dashboard(story, server.address, "-edit").url)
 
 
 @test
@@ -141,9 +101,11 @@ def conflicts_and_refusals_keep_the_draft_on_the_secure_cluster(story):
     tab.see("#conflict-text", "already exists")
     expect(tab.draft() == "new" and cluster.ok("get", "shop/app") == "b=5")
 
+    cluster.ok("role", "grant", "shop", "readwrite", "shared/motd")
     tab.edit("shared/motd", "hello", "bye")
+    cluster.ok("role", "revoke", "shop", "shared/motd")
     tab.click("Save")
-    tab.see("#editor-problem", 'needs write permission for the key "shared/motd"')
+    tab.see("#editor-problem", "Nothing was written: this user lacks the permission for this change. Your draft")
     expect(not tab.is_shown("#outcome"), "an earlier save is reported beside the refusal")
     tab.click("Back")
     expect(tab.draft() == "bye" and cluster.ok("get", "shared/motd") == "hello")
@@ -259,8 +221,7 @@ def a_draft_survives_refreshes_and_a_lost_server(story):
     tab.see("#value-edit")
     tab.key("e")
     tab.type("typed ")
-    revision = node.client().put("other", "1").revision
-    tab.wait(f"document.getElementById('data-as-of').textContent.includes('revision {revision},')", "a refresh")
+    tab.see_revision(node.client().put("other", "1").revision)
     tab.type("twice ")
     tab.key("Escape")
     draft = tab.draft()
@@ -356,7 +317,7 @@ def a_write_needs_the_flag_the_token_a_post_and_the_same_origin(story):
     revision = client.put("key", "old").revision
     url, read_only = (start_dashboard(story, server.address, *words).url for words in (["-edit"], []))
     base, port = url[:-len("0" * 32 + "/")], urllib.parse.urlsplit(url).port
-    for action in "put?", "delete?", f"restore?at={revision}&":
+    for action in "put?", "delete?", "preview?", "rollback?", f"restore?at={revision}&":
         path = f"edit/{action}key=key&revision={revision}"
         for status, other_url, options in (
                 (405, read_only, {}), (405, f"http://127.0.0.1:{server.debug_port}/", {}),
@@ -370,7 +331,7 @@ def a_write_needs_the_flag_the_token_a_post_and_the_same_origin(story):
     expect("phalanx dashboard -edit" in request(read_only + path)[1])
     for query, body in (("key=key", b""), ("revision=0", b""), ("key=key&revision=-1", b""),
                         (f"key={'k' * 481}&revision=0", b""), ("key=new&revision=0", b"\xff"),
-                        ("key=new&revision=0", b"\0")):
+                        ("key=new&revision=0", b"\0"), ("key=new&revision=0&lease=x", b"")):
         expect(request(f"{url}edit/put?{query}", body=body)[0] == 400, query, body)
     expect(request(f"{url}edit/put?key=key&revision=0")[0] == 409)
     expect(request(f"{url}edit/put?key=gone&revision=1")[0] == 409)

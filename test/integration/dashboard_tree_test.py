@@ -7,7 +7,7 @@ import signal
 from support import expect, main, test
 from support.browser import find_browser
 from support.data_tab import DataTab, start_dashboard
-from support.scene import enable
+from support.scene import ask, enable
 from support.shell import Shell
 from support.users import READER
 
@@ -139,27 +139,110 @@ def a_large_folder_comes_in_pages_and_a_search_says_when_it_stopped(story):
 
 
 @test
-def a_search_leads_to_a_deleted_key_whose_name_is_part_of_another(story):
-    server = start(story, ["app/db", "app/db_pool"])
-    server.client().delete("app/db")
+def a_search_finds_deleted_keys_by_a_part_of_their_name(story):
+    server = start(story, ["app/old_db", "app/db", "app/db_pool", "app/DB_user", "web/x"])
+    client = server.client()
+    client.delete("app/old_db")
+    ask(client, f"KV/Compact revision:{client.put('other', '1').revision}")
+    for key in "app/db", "app/DB_user", "web/x":
+        client.delete(key)
     tab = open_tab(story, server)
-    tab.fill("#search-text", "app/db_pool")
-    tab.see("#search-note", "1 match")
-    expect(not tab.is_shown("#search-history"), "this key exists")
-    tab.fill("#search-text", "app/db")
-    tab.click("Look for a deleted key of this name", "a")
-    tab.see("#value-note", "deleted in revision 4")
+    tab.fill("#search-text", "db")
+    tab.see_rows(["app/db_pool"], "#matches")
+    tab.click("Look for a deleted key")
+    tab.see_rows(["app/DB_user", "app/db"], "#matches")
+    tab.see("#search-note", "2 matches in 3 deleted keys. Keys that were deleted before the last compaction")
+    tab.click("app/db", "#matches .name")
+    tab.see("#value-note", "deleted in revision 9")
+    tab.click("Look for an existing key")
+    tab.see_rows(["app/db_pool"], "#matches")
+    tab.expect_quiet()
+
+
+@test
+def a_search_for_deleted_keys_continues_where_it_stopped(story):
+    server = start(story, [])
+    Shell(server.address).ok("import", "-timeout", "120s", stdin=b"".join(b"big/%04d\t1\n" % n for n in range(2500)))
+    ask(server.client(), 'KV/DeleteRange key:"big/" range_end:"big0"')
+    found, start_at = [], ""
+    while start_at is not None:
+        page = json.loads(server.http(f"/debug/data?view=deleted&text=9&start={start_at}")[1])
+        found += [entry["key"] for entry in page["entries"]]
+        start_at = bytes.fromhex(page["next_hex"]).decode() if page["more"] else None
+    expect(found == [f"big/{n:04}" for n in range(2500) if "9" in str(n)], len(found))
+
+
+@test
+def a_search_ignores_the_spaces_around_pasted_text(story):
+    tab = open_tab(story, start(story, ["app/db", "app/a b", "app/ab"]))
+    for text, rows in (" app/db\u00a0", ["app/db"]), ("a b ", ["app/a b"]), ("\tab", ["app/ab"]), (" ", ["app/a b"]):
+        tab.fill("#search-text", text)
+        tab.see_rows(rows, "#matches")
+
+
+@test
+def a_key_that_is_opened_while_the_node_is_down_loads_and_then_fails(story):
+    find_browser()
+    node = story.cluster(1).start()["a"]
+    node.client().put("key", "value")
+    tab = DataTab(story, start_dashboard(story, node.address, "-timeout", "2s").url)
+    tab.see_rows(["key"])
+    node.kill()
+    tab.click("key", "#tree .name")
+    tab.see("#value-note", "Loading…")
+    tab.see("#value-note", "Failed to load")
+    node.launch()
+    tab.see("#value-text", "value")
+
+
+@test
+def the_focus_stays_when_the_page_updates(story):
+    server = start(story, ["p/a/1", "p/b/1", "p/key"], BCRYPT_COST=4)
+    client = server.client()
+    enable(client, *READER, 'Auth/RoleGrantPermission name:"reader" perm:{permType:READWRITE key:"p/" range_end:"p0"}')
+    shell = Shell(server.address)
+    tab = DataTab(story, start_dashboard(story, server.address, "-user", "ann:a").url)
+
+    def put(key, value):
+        shell.ok("put", key, value, "-user", "ann:a")
+
+    def expect_to_stay(selector, key, value, sign):
+        tab.see(selector)
+        tab.evaluate(f"(window.kept = document.querySelector('{selector}')).focus()")
+        text = tab.evaluate("kept.textContent")
+        put(key, value)
+        tab.see(*sign)
+        expect(tab.evaluate("document.activeElement === kept && kept.textContent") == text, selector, tab.focused())
+
+    tab.select_folder("p/")
+    expect_to_stay("#readable a", "p/key", "first", ("#values", "first"))
+    expect_to_stay("#revisions a[href*=key]", "p/a/1", "second", ("#revisions", "second"))
+    expect_to_stay("#folders a", "p/c/1", "x" * 5000, ("#folders", "p/c/"))
+    expect_to_stay("#folders a", "p/b/1", "x" * 9000, ("#folders tbody tr:first-child", "p/b/"))
+    tab.select("p/key")
+    expect_to_stay("#versions summary", "p/key", "third", ("#versions", "third"))
+    tab.evaluate("document.getElementById('value-text').focus()")
+    shell.ok("del", "p/key", "-user", "ann:a")
+    tab.see("#value-note", "deleted")
+    expect(tab.focused() == "value", tab.focused())
+    tab.expect_quiet()
 
 
 @test
 def a_user_sees_and_finds_only_readable_keys(story):
-    server = start(story, ["p/1", "p/sub/key", "q/key", "single-key"], BCRYPT_COST=4)
+    server = start(story, ["p/1", "p/sub/key", "q/key", "single-key", "p/gone-key", "q/gone-key"], BCRYPT_COST=4)
+    for key in "p/gone-key", "q/gone-key":
+        server.client().delete(key)
     enable(server.client(), *READER, 'Auth/RoleGrantPermission name:"reader" perm:{key:"single-key"}')
     tab = DataTab(story, start_dashboard(story, server.address, "-user", "ann:a").url)
     tab.see_rows(["p/", "single-key"])
     tab.fill("#search-text", "key")
     tab.see_rows(["p/sub/key", "single-key"], "#matches")
     tab.see("#search-note", "2 matches in 3 keys.")
+    tab.click("Look for a deleted key")
+    tab.see_rows(["p/gone-key"], "#matches")
+    tab.see("#revisions", "p/gone-key")
+    expect("q/" not in tab.text("#revisions"))
     tab.click("p/", "#readable a")
     tab.see("#folders", "p/sub/")
     tab.click("single-key", "#readable a")
@@ -167,7 +250,7 @@ def a_user_sees_and_finds_only_readable_keys(story):
     tab.expect_quiet()
     tab.select("q/key")
     tab.see("#value-note", "permission denied")
-    for view in "tree", "search", "version":
+    for view in "tree", "search", "deleted", "version", "changes", "glance":
         expect(server.http(f"/debug/data?view={view}&prefix=p/1")[0] == 401, view)
 
 

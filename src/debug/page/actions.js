@@ -1,9 +1,10 @@
 // The buttons and shortcuts that start a change. Without `phalanx dashboard -edit`, the page names that command instead.
 
+import { fetchWhole } from './comparison.js';
 import { byId, setText } from './dom.js';
 import { isWholeText, obstacleOf } from './draft.js';
 import { folderLink, foldersOf, keyArgument } from './names.js';
-import { fetchBody, session, versionUrl } from './requests.js';
+import { session } from './requests.js';
 
 const SHORTCUTS = { '/': 'search-text', n: 'key-new', e: 'value-edit' };
 
@@ -17,10 +18,25 @@ function onShortcut(event) {
   else control.click();
 }
 
-/** @param {ReturnType<import('./editor.js').createEditor>} editor */
-export function createActions(editor) {
+const folderOf = (place) => foldersOf(place.hex).at(-1) ?? '';
+
+/**
+ * @param {ReturnType<import('./editor.js').createEditor>} editor
+ * @param {import('./access.js').Access} access
+ */
+export function createActions(editor, access) {
   let place = null;
   let version = null; // the selected key's, once it is loaded
+
+  // The user learns of a missing permission before typing anything.
+  function drawPermission() {
+    const mayWrite = place.isKey ? access.mayWrite(place.hex) : access.mayWriteSome(place.hex);
+    const where = place.isKey ? 'this key' : place.hex === '' ? 'any key' : 'this folder';
+    byId('data').classList.toggle('may-write', mayWrite);
+    byId('key-new').hidden = !access.mayWriteSome(folderOf(place));
+    byId('edit-denied').hidden = mayWrite || !access.isKnown();
+    setText(byId('edit-denied'), `Read-only: this user has no write permission for ${where}.`);
+  }
 
   function draw() {
     const { canEdit } = session;
@@ -30,19 +46,19 @@ export function createActions(editor) {
     byId('value-edit').hidden = version === null || obstacleOf(version) !== '';
     setText(byId('value-edit'), version?.deleted ? 'Create' : 'Edit');
     byId('value-delete').hidden = version === null || version.deleted;
+    if (place) drawPermission();
   }
 
   // The list has only the beginning of a long value, and the review needs all of it.
-  async function restore(revision, at) {
+  async function restore(listed) {
     const [{ hex }, base] = [place, version];
-    const { version: old } = await fetchBody(versionUrl(hex, revision + 1));
-    if (old?.revision !== revision) throw new Error('that version is no longer in the history');
-    if (!isWholeText(old)) throw new Error(`the page cannot show all of it. To read it, run: phalanx get ${keyArgument(hex)} -rev ${at}`);
-    if (place?.hex === hex && base !== null) editor.restore(hex, base, old, at);
+    const old = await fetchWhole(hex, listed);
+    if (!isWholeText(old)) throw new Error(`the page cannot show all of it. To read it, run: phalanx history ${keyArgument(hex)}`);
+    if (place?.hex === hex && base !== null) editor.restore(hex, base, old);
   }
 
   byId('key-new').addEventListener('click', () => {
-    const folder = foldersOf(place.hex).at(-1) ?? '';
+    const folder = folderOf(place);
     location.hash = folderLink(folder);
     editor.create(folder);
   });
@@ -55,6 +71,7 @@ export function createActions(editor) {
     restore,
     select(newPlace) {
       [place, version] = [newPlace, null];
+      draw();
     },
     see(newVersion) {
       version = newVersion;

@@ -1,11 +1,14 @@
 // The data tab: a tree of the keys, beside the panels of the selected folder or key, as this node has them.
 //
 // A panel is { ids, url(place), show(body, place) }, where show() returns the note below it, or null to hide the panel.
-// A panel with isAllowed(place, readable) is left out for users who may not read its keys.
+// A panel with isAllowed(place, readable) is left out for users who may not read its keys, and one with isScan is
+// paced by scans.js.
 
+import { createAccess } from './access.js';
 import { createActions } from './actions.js';
 import { byId, element, setAttributes, setText } from './dom.js';
 import { createEditor } from './editor.js';
+import { keepFocusIn } from './focus.js';
 import { createFolders } from './folders.js';
 import { clock, iso } from './format.js';
 import { createLeases, createLocks } from './locks.js';
@@ -13,14 +16,16 @@ import { createMirrors, createMirrorsAlert } from './mirrors.js';
 import { folderLink, foldersOf, keyLink, nameOfHex, readPlace } from './names.js';
 import { createOutcome } from './outcome.js';
 import { fetchBody, fetchVersionAfter, session } from './requests.js';
+import { createRevisions } from './revisions.js';
+import { createRollback } from './rollback.js';
+import { createScans } from './scans.js';
 import { createSearch } from './search.js';
 import { createTree } from './tree.js';
 import { createValue } from './value.js';
+import { createValues } from './values.js';
 import { createVersions } from './versions.js';
 
-// Usage and locks need a scan of the whole folder. They follow changes only in a store with few versions, and in a
-// very large one they are loaded only on request.
-const FOLLOWED_VERSIONS_MAX = 10000;
+// Usage and locks need a scan of the whole folder. In a store with more versions, they are loaded only on request.
 const SCANNED_VERSIONS_MAX = 500000;
 
 // While the store changes, the tab waits this many times as long as its last load took, before the next one.
@@ -33,18 +38,6 @@ function showCrumbs({ hex, isKey }) {
     { href: isKey && end === hex.length ? null : folderLink(hex.slice(0, end)) },
     i === 0 ? 'All keys' : nameOfHex(hex.slice(ends[i - 1], end)),
   )));
-}
-
-const linkOf = ({ key_hex: hex, is_prefix: isPrefix }) => (isPrefix ? folderLink(hex) : keyLink(hex));
-
-// Lists what a user without access to all keys may read.
-function showReadable(readable) {
-  const isRestricted = readable[0]?.key_hex !== '';
-  byId('readable').hidden = !isRestricted;
-  byId('readable').replaceChildren(
-    readable.length > 0 ? 'This user may read:' : 'This user may not read any key.',
-    ...readable.map((span) => element('a', { href: linkOf(span) }, nameOfHex(span.key_hex))),
-  );
 }
 
 // The tab reads this node's own copy, in which no lease expires without a leader.
@@ -69,8 +62,6 @@ function showNote({ ids }, text, hasBody) {
   setText(byId(`${ids[0]}-note`), text ?? '');
 }
 
-const mayReadAll = ({ hex }, readable) => readable.some((span) => span.is_prefix && hex.startsWith(span.key_hex));
-
 function showAsOf(revision) {
   const nowMs = Date.now();
   setText(byId('data-as-of'), `revision ${revision}, loaded at ${clock(nowMs)}`);
@@ -79,22 +70,26 @@ function showAsOf(revision) {
 
 // Calls leftTab() when the overview is shown again.
 export function createData(leftTab) {
-  const editor = createEditor({ changed: () => lists.forEach((list) => list.draw()), saved: onSaved });
-  const actions = createActions(editor);
+  const access = createAccess();
+  const outcome = createOutcome(showWrite);
+  const editor = createEditor(access, { changed: () => lists.forEach((list) => list.draw()), saved: onSaved, discarded: onDiscarded, visit });
+  const rollback = createRollback(onRolledBack);
+  const actions = createActions(editor, access);
   const [tree, search] = [createTree(editor.hasDraft), createSearch(editor.hasDraft)];
   const lists = [tree, search];
-  const report = createOutcome(showWrite);
   const value = createValue((hex, version, revision) => {
     actions.see(version);
     editor.see(hex, version, revision);
   });
   const versions = createVersions(actions.restore);
-  const [folders, locks, leases] = [createFolders(), createLocks(), createLeases()].map((panel) => ({ ...panel, isScan: true, isAllowed: mayReadAll }));
+  const values = { ...createValues(), isAllowed: ({ hex }) => access.mayReadAll(hex) };
+  const revisions = { ...createRevisions(rollback.begin), isScan: true, isAllowed: ({ hex }) => access.mayReadSome(hex) };
+  const [folders, locks, leases] = [createFolders(), createLocks(), createLeases()].map((panel) => ({ ...panel, isScan: true, isAllowed: values.isAllowed }));
+  const scans = createScans();
   const mirrors = createMirrors(() => ({ nowMs: status.as_of_ms, isStale: hasFailed || !status.verdicts.serves_reads.ok }));
   const updateAlert = createMirrorsAlert(fetchBody);
   let place = null;
   let status = null;
-  let readable = null; // the spans of keys that the user may read
   let shown = null; // the state of the store when it was loaded; null: nothing is
   let hasFailed = false; // the last load
   let dueAtMs = Infinity; // the earliest time for the next automatic load
@@ -102,51 +97,60 @@ export function createData(leftTab) {
 
   const stateOf = ({ store }) => `${store.revision} ${store.compact_revision} ${store.leases}`;
 
-  // The panels that scan are included if the store has at most so many versions.
-  function panelsHere(versionsMax) {
+  function panelsHere(isScanWanted) {
     if (place.isKey) return [value, versions];
-    if (status.store.versions > versionsMax) return [mirrors];
-    return place.hex === '' ? [mirrors, folders, locks, leases] : [mirrors, folders, locks];
+    const isScanned = isScanWanted || scans.has(folders) || status.store.versions <= SCANNED_VERSIONS_MAX;
+    return [mirrors, values, revisions, ...(isScanned ? [folders, locks] : []), ...(isScanned && place.hex === '' ? [leases] : [])];
   }
 
-  async function loadReadable() {
-    ({ readable } = await fetchBody('debug/data?view=readable'));
+  // The panel that says that the place is loading, or why it cannot be.
+  const firstPanel = () => (place.isKey ? value : revisions);
+
+  async function loadAccess() {
+    await access.load();
     if (status.protections.authentication) session.isLoggedIn = true;
     byId('explorer').hidden = false;
-    showReadable(readable);
     showAsOf(status.store.revision);
     actions.draw();
   }
 
   async function loadPanel(panel, number) {
-    if (number !== newest || panel.isAllowed?.(place, readable) === false) return null;
+    if (number !== newest) return null;
+    if (panel.isAllowed?.(place, access.readable()) === false) {
+      showNote(panel, null, false);
+      return null;
+    }
+    const [beganAtMs, state] = [performance.now(), stateOf(status)];
     const { body, error } = await fetchBody(panel.url(place)).then((body) => ({ body }), (error) => ({ error }));
     if (number !== newest) return null;
+    if (panel.isScan) scans.record(panel, beganAtMs, error ? {} : { state, revision: body.revision });
     if (error) {
       showNote(panel, `Failed to load: ${error.message}.`, false);
       return error;
     }
-    const note = panel.show(body, place);
-    const isFollowed = !panel.isScan || status.store.versions <= FOLLOWED_VERSIONS_MAX;
-    showNote(panel, isFollowed ? note : `${note} As of revision ${body.revision}; Refresh updates this.`.trim(), true);
+    showNote(panel, panel.show(body, place), true);
     if (body.revision) showAsOf(body.revision);
     return null;
   }
 
   // One request at a time, so that the status gets through between them. What the user waits for comes first.
-  async function load(versionsMax, isRefresh) {
+  // An automatic load leaves out the scans that are not due.
+  async function load({ isRefresh = false, isAutomatic = false, isScanWanted = false } = {}) {
     newest += 1;
     const number = newest;
     const beganAtMs = performance.now();
     const state = stateOf(status);
     const { isKey } = place;
-    const panels = panelsHere(versionsMax);
+    const panels = panelsHere(isScanWanted).filter((panel) => !isAutomatic || !scans.has(panel) || scans.isDue(panel, state));
     shown ??= state;
     dueAtMs = Infinity;
-    const failure = (isRefresh || readable === null) && await loadReadable().catch((error) => error);
+    // A permission that was granted meanwhile changes no revision.
+    const needsAccess = isRefresh || !access.isKnown() || (session.canEdit && !access.mayWrite(place.hex));
+    const failure = needsAccess && await loadAccess().catch((error) => error);
     if (number !== newest) return;
     byId('data-failed').hidden = !failure;
     setText(byId('data-failed'), failure ? `Failed to load: ${failure.message}.` : '');
+    if (failure && byId(firstPanel().ids[0]).matches('.is-empty')) showNote(firstPanel(), `Failed to load: ${failure.message}.`, false);
     const errors = failure ? [failure] : [];
     if (!failure) {
       const loadTree = () => (isRefresh ? tree.refresh() : tree.reveal());
@@ -156,7 +160,7 @@ export function createData(leftTab) {
     if (number !== newest) return;
     if (isRefresh) shown = state;
     hasFailed = errors.some(Boolean) || (hasFailed && !isRefresh);
-    byId('scan').hidden = isKey || Boolean(failure) || !byId('folders').hidden || !mayReadAll(place, readable);
+    byId('scan').hidden = isKey || Boolean(failure) || !byId('folders').hidden || !access.mayReadAll(place.hex);
     // A refused request is not repeated: the browser would ask for a password again, and the audit log would fill.
     if (!errors.some((error) => [401, 403].includes(error?.status))) dueAtMs = performance.now() + PAUSE_FACTOR * (performance.now() - beganAtMs);
   }
@@ -166,32 +170,54 @@ export function createData(leftTab) {
     byId('data-off').hidden = status.key_browser;
     byId('location').hidden = !status.key_browser;
     if (!status.key_browser) return;
+    const state = stateOf(status);
     showStaleness(status);
     mirrors.redraw();
-    if (shown === null) load(SCANNED_VERSIONS_MAX, false);
-    else if (performance.now() >= dueAtMs && (hasFailed || shown !== stateOf(status))) load(FOLLOWED_VERSIONS_MAX, true);
+    scans.markOld(state);
+    if (shown === null) load();
+    else if (performance.now() >= dueAtMs && (hasFailed || shown !== state || scans.isAnyDue(state))) load({ isRefresh: true, isAutomatic: true });
   }
 
-  // Shows the written version at once, and the rest when this node has applied it.
-  async function showWrite(hex, version) {
-    value.noteWrite(hex, version);
+  // Loads everything again, once this node has applied the revision.
+  async function showRevision(hex, revision) {
     newest += 1;
     dueAtMs = Infinity;
-    if (place?.isKey && place.hex === hex) showNote(value, value.show({ revision: 0 }, place), true);
-    await fetchVersionAfter(hex, version.revision);
-    if (place) await load(FOLLOWED_VERSIONS_MAX, true);
+    await fetchVersionAfter(hex, revision);
+    if (place) await load({ isRefresh: true });
     await tree.reveal();
     search.repeat();
   }
 
+  // Shows the written version at once.
+  function showWrite(hex, version) {
+    value.noteWrite(hex, version);
+    if (place?.isKey && place.hex === hex) showNote(value, value.show({ revision: 0 }, place), true);
+    showRevision(hex, version.revision);
+  }
+
+  function visit(link) {
+    if (location.hash !== link) history.pushState(null, '', link);
+    follow();
+  }
+
   function onSaved(change) {
-    report(change);
-    if (change.wasInSight && place && location.hash !== keyLink(change.hex)) {
-      history.pushState(null, '', keyLink(change.hex));
-      follow();
-    }
-    if (change.wasInSight) byId('crumbs').focus();
+    outcome.saved(change);
+    if (change.wasInSight && place && location.hash !== keyLink(change.hex)) visit(keyLink(change.hex));
+    if (change.wasInSight) outcome.focus();
     showWrite(change.hex, change.after);
+  }
+
+  function onDiscarded(draft) {
+    outcome.discarded(draft);
+    outcome.focus();
+  }
+
+  // Undo is another rollback, with its own review.
+  function onRolledBack(hex, at, revision) {
+    outcome.rolledBack(hex, at, revision, () => rollback.begin(hex, revision - 1));
+    if (place?.hex === hex && place.start) visit(folderLink(hex));
+    outcome.focus();
+    showRevision(hex, revision);
   }
 
   function enter(wasOpen) {
@@ -204,7 +230,8 @@ export function createData(leftTab) {
     const keepsFocus = document.activeElement.closest('#explorer, #editor') && document.activeElement.offsetParent !== null;
     if (wasOpen && !keepsFocus) byId('crumbs').focus();
     window.scrollTo(0, 0);
-    if (status?.key_browser && shown !== null) load(SCANNED_VERSIONS_MAX, false);
+    if (status?.key_browser) showNote(firstPanel(), 'Loading\u2026', false);
+    if (status?.key_browser && shown !== null) load();
     else update();
   }
 
@@ -212,7 +239,9 @@ export function createData(leftTab) {
     const wasOpen = place !== null;
     place = readPlace(location.hash);
     newest += 1;
-    ['scan', ...[mirrors, folders, locks, leases, value, versions].flatMap(({ ids }) => ids)].forEach((id) => { byId(id).hidden = true; });
+    scans.clear();
+    rollback.leave();
+    ['scan', ...[mirrors, values, revisions, folders, locks, leases, value, versions].flatMap(({ ids }) => ids)].forEach((id) => { byId(id).hidden = true; });
     showTab(place !== null);
     if (place) {
       enter(wasOpen);
@@ -222,9 +251,10 @@ export function createData(leftTab) {
     }
   }
 
-  byId('data-refresh').addEventListener('click', () => load(byId('folders').hidden ? SCANNED_VERSIONS_MAX : Infinity, true).then(search.repeat));
-  byId('scan-start').addEventListener('click', () => load(Infinity, false));
+  byId('data-refresh').addEventListener('click', () => load({ isRefresh: true }).then(search.repeat));
+  byId('scan-start').addEventListener('click', () => load({ isScanWanted: true }));
   window.addEventListener('hashchange', follow);
+  keepFocusIn(byId('data'));
   follow();
 
   return {

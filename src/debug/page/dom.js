@@ -35,6 +35,7 @@ export function drawing(tag, attributes = {}, ...children) {
 // so focus, selection and running animations survive an update.
 export function keep(parent, items, keyOf, create, update) {
   const known = new Map([...parent.children].map((child) => [child.dataset.key, child]));
+  const focused = document.activeElement;
   let next = parent.firstElementChild;
   for (const item of items) {
     const key = keyOf(item);
@@ -49,4 +50,6 @@ export function keep(parent, items, keyOf, create, update) {
     update(child, item);
   }
   for (const child of known.values()) child.remove();
+  // An element that is moved loses the focus.
+  if (focused !== document.activeElement && parent.contains(focused)) focused.focus({ preventScroll: true });
 }

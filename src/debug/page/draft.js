@@ -4,7 +4,7 @@
 // format records all three, and the text gets that format back when it is saved.
 
 import { diffOf, linesOf } from './diff.js';
-import { indentedJson, isJson, jsonStyleOf, oneLineJson } from './json.js';
+import { indentedJson, isJson, jsonStyleOf, newlyRepeatedName, oneLineJson } from './json.js';
 
 /** @typedef {import('./requests.js').Version} Version */
 /** @typedef {{hasBom: boolean, isCrlf: boolean, jsonStyle: ?import('./json.js').JsonStyle}} Format */
@@ -61,11 +61,8 @@ function editsOf(oldText, newText) {
   return edits;
 }
 
-/**
- * Applies two people's changes to the text that both started from. Returns null if they changed the same line.
- * @type {(base: string, mine: string, theirs: string) => ?string}
- */
-export function mergeOf(base, mine, theirs) {
+// Returns null if both changed the same line, or inserted at the same place.
+function mergedLines(base, mine, theirs) {
   const edits = [...editsOf(base, mine), ...editsOf(base, theirs)].sort((a, b) => a.from - b.from);
   let merged = '';
   let last = { from: -1, to: 0 };
@@ -78,4 +75,17 @@ export function mergeOf(base, mine, theirs) {
     last = edit;
   }
   return merged + base.slice(last.to);
+}
+
+/**
+ * Applies two people's changes to the text that both started from, or says why that is impossible.
+ * @type {(base: string, mine: string, theirs: string) => {text?: string, obstacle?: string}}
+ */
+export function mergeOf(base, mine, theirs) {
+  const text = mergedLines(base, mine, theirs);
+  if (text === null) return { obstacle: 'they touch the same lines' };
+  if (!isJson(theirs)) return { text };
+  const name = newlyRepeatedName(text, [mine, theirs]);
+  if (name) return { obstacle: `both add the name ${name}` };
+  return isJson(mine) && !isJson(text) ? { obstacle: 'the result would not be valid JSON' } : { text };
 }

@@ -7,11 +7,11 @@
 // A draft belongs to a place of the data tab, and lasts until it is saved or discarded. Its `base` is the version that
 // the user saw, and the write succeeds only if the key still has that version. `theirs` is a newer one.
 
-import { createChanges } from './changes.js';
+import { createComparison } from './comparison.js';
 import { byId, setAttributes, setText } from './dom.js';
 import { formatOf, isBinary, isWholeText, mergeOf, obstacleOf, textOfValue, valueOfText } from './draft.js';
-import { isJson, jsonErrorOf } from './json.js';
-import { folderLink, hexOfName, keyLink, nameOfHex } from './names.js';
+import { isJson, jsonErrorOf, newlyRepeatedName } from './json.js';
+import { folderLink, hexOfName, keyLink, nameOfHex, visible } from './names.js';
 import { describeChange, describeFailure } from './outcome.js';
 import { ABSENT, fetchVersionAfter, modRevisionOf, sendChange } from './requests.js';
 
@@ -20,7 +20,10 @@ import { ABSENT, fetchVersionAfter, modRevisionOf, sendChange } from './requests
 const KEY_BYTES_MAX = 480;
 const VALUE_BYTES_MAX = 256 * 1024; // the most that the page shows in full
 
+const NO_PERMISSION = 'This user may not write a key of this name.';
+
 const isTyped = (draft) => draft.text !== undefined;
+const isWriting = (draft) => isTyped(draft) && !draft.isReviewing;
 const hexOf = (draft) => draft.hex ?? hexOfName(draft.name);
 const isSameValue = (a, b) => a.deleted === b.deleted && a.value === b.value && isWholeText(a);
 
@@ -34,10 +37,11 @@ function targetOf(draft) {
 const hasWork = (draft) => isTyped(draft) && draft.text !== draft.firstText;
 
 // Why the draft cannot be saved, or ''.
-function problemOf(draft) {
+function problemOf(draft, access) {
   const [hex, target] = [hexOf(draft), targetOf(draft)];
   if (hex === '' || (hex === draft.folder && target.value === '')) return 'Enter a name for the key.';
   if (hex.length > 2 * KEY_BYTES_MAX) return `A key has at most ${KEY_BYTES_MAX} bytes.`;
+  if (!access.mayWrite(hex)) return NO_PERMISSION;
   if (isBinary(target)) return 'The text contains control characters. Use phalanx put for a binary value.';
   if (target.value_bytes > VALUE_BYTES_MAX) return 'The value is larger than 256 KiB. Use phalanx put or phalanx edit.';
   if (draft.format?.jsonStyle && !isJson(draft.text)) {
@@ -46,13 +50,22 @@ function problemOf(draft) {
   return isSameValue(draft.base, target) ? 'Nothing has changed.' : '';
 }
 
+function lockWarningOf({ target }) {
+  if (!target?.deleted) return 'This key holds a lock or waits for one. Its owner may no longer recognize it after a change.';
+  return 'This key holds a lock or waits for one. If you delete the holder\'s key, the next waiter gets the lock while the ' +
+    'holder may still be working, and Undo cannot take it back.';
+}
+
 function warningOf(draft) {
+  if (draft.base.is_lock) return lockWarningOf(draft);
   const name = nameOfHex(hexOf(draft));
   if (draft.hex === undefined && name.endsWith('/')) return 'The name ends with a slash. Folders need no key of their own.';
   if (draft.hex === undefined && name !== name.trim()) return 'The name begins or ends with a space.';
   const wasJson = isTyped(draft) && isJson(textOfValue(draft.base.value, formatOf(draft.base.value)));
   const error = wasJson && jsonErrorOf(draft.text);
-  return error ? `The value was valid JSON, and no longer is: ${error}.` : '';
+  if (error) return `The value was valid JSON, and no longer is: ${error}.`;
+  const repeated = isTyped(draft) && isJson(draft.text) && newlyRepeatedName(draft.text, [draft.base.value]);
+  return repeated ? `An object has the name ${visible(repeated)} twice. Most programs read only the last one.` : '';
 }
 
 function verbOf(draft) {
@@ -61,26 +74,34 @@ function verbOf(draft) {
 }
 
 function titleOf(draft) {
-  if (draft.at) return `Restore revision ${draft.target.revision}`;
-  if (!isTyped(draft)) return 'Delete this key';
+  if (!isTyped(draft)) return draft.target.deleted ? 'Delete this key' : `Restore revision ${draft.target.revision}`;
   if (draft.isReviewing) return `Review ${nameOfHex(hexOf(draft))}`;
   return draft.hex === undefined ? 'New key' : 'Edit';
 }
 
 function hintOf({ base, format, target }) {
-  const hasLease = !base.deleted && /[^0]/.test(base.lease ?? '') && !target?.deleted;
+  const hasLease = !base.deleted && /[^0]/.test(base.lease ?? '');
   return [
     format?.jsonStyle && 'The JSON is saved on one line, as before.',
     format?.isCrlf && 'Lines keep their CRLF endings.',
-    hasLease && 'The key keeps its lease.',
+    hasLease && (target?.deleted ? 'The key has a lease, so it may belong to a running program.' : 'The key keeps its lease.'),
   ].filter(Boolean).join(' ');
 }
 
-// The draft's text with the other change in it, or null.
-function mergedText(draft) {
+// The draft's text with the other change in it, as mergeOf() returns it.
+function mergeInto(draft) {
   const { base, theirs, text, format } = draft;
-  if (!isTyped(draft) || base.deleted || theirs.deleted || obstacleOf(theirs)) return null;
+  if (!isTyped(draft) || base.deleted || theirs.deleted || obstacleOf(theirs)) return {};
   return mergeOf(textOfValue(base.value, format), text, textOfValue(theirs.value, formatOf(theirs.value)));
+}
+
+// Draws again only for other versions, so that a diff keeps its scroll position and the focus.
+const drawnVersions = new WeakMap();
+function drawDiff(node, hex, older, newer) {
+  const [drawnOlder, drawnNewer] = drawnVersions.get(node) ?? [];
+  if (drawnOlder === older && drawnNewer?.value === newer?.value && drawnNewer?.revision === newer?.revision) return;
+  drawnVersions.set(node, [older, newer]);
+  node.replaceChildren(...(newer ? [createComparison(hex, older, newer)] : []));
 }
 
 function drawConflict(draft) {
@@ -88,32 +109,35 @@ function drawConflict(draft) {
   byId('conflict').hidden = !theirs;
   if (!theirs) return;
   const lead = draft.hex === undefined ? 'This key already exists.' : 'This key has changed.';
+  const { text, obstacle } = mergeInto(draft);
   setText(byId('conflict-text'), `${lead} ${describeChange(theirs)} ${isTyped(draft) ? 'Your draft is kept below.' : 'Nothing was written.'}`);
-  byId('conflict-diff').replaceChildren(createChanges(base.value, theirs.value));
-  byId('conflict-merge').hidden = mergedText(draft) === null;
+  setText(byId('conflict-obstacle'), obstacle ? `The changes cannot be merged, because ${visible(obstacle)}.` : '');
+  drawDiff(byId('conflict-diff'), hexOf(draft), base, theirs);
+  byId('conflict-merge').hidden = text === undefined;
   byId('conflict-proceed').hidden = isTyped(draft) ? !isWholeText(theirs) : theirs.deleted && draft.target.deleted;
   setText(byId('conflict-proceed'), isTyped(draft) ? `${theirs.deleted ? 'Create it again' : 'Overwrite it'} with my draft\u2026` : 'Review again');
 }
 
 function drawDraft(draft) {
-  const isWriting = isTyped(draft) && !draft.isReviewing;
+  const hasField = isWriting(draft);
   const isDecisive = draft.isReviewing && !draft.theirs;
   const warning = isDecisive ? warningOf(draft) : '';
   setText(byId('editor-title'), titleOf(draft));
   drawConflict(draft);
-  byId('editor-name-label').hidden = !isWriting || draft.hex !== undefined;
-  byId('editor-text').hidden = !isWriting;
+  byId('editor-name-label').hidden = !hasField || draft.hex !== undefined;
+  byId('editor-text').hidden = !hasField;
   if (draft.hex === undefined && byId('editor-name').value !== draft.name) byId('editor-name').value = draft.name;
-  if (isWriting && byId('editor-text').value !== draft.text) byId('editor-text').value = draft.text;
-  if (isWriting) byId('editor-text').rows = Math.min(Math.max(draft.text.split('\n').length + 1, 6), 24);
-  byId('editor-indent-label').hidden = !isWriting || !draft.jsonStyle;
+  if (hasField && byId('editor-text').value !== draft.text) byId('editor-text').value = draft.text;
+  if (hasField) byId('editor-text').rows = Math.min(Math.max(draft.text.split('\n').length + 1, 6), 24);
+  byId('editor-indent-label').hidden = !hasField || !draft.jsonStyle;
   byId('editor-indent').checked = Boolean(draft.format?.jsonStyle);
-  byId('editor-diff').replaceChildren(...(isDecisive ? [createChanges(draft.base.value, targetOf(draft).value)] : []));
+  drawDiff(byId('editor-diff'), hexOf(draft), draft.base, isDecisive ? targetOf(draft) : null);
   setText(byId('editor-problem'), draft.problem || warning);
   setText(byId('editor-hint'), hintOf(draft));
   const verb = draft.isSaving ? 'Saving\u2026' : `${verbOf(draft)}${warning ? ' anyway' : ''}`;
-  setText(byId('editor-next'), draft.isReviewing ? verb : 'Review changes');
-  setAttributes(byId('editor-next'), { hidden: Boolean(draft.theirs), 'aria-disabled': draft.isSaving, 'data-is-danger': draft.target?.deleted });
+  // The button stays during a conflict, so that no other takes its place under the pointer.
+  setText(byId('editor-next'), draft.theirs ? 'Show the conflict' : draft.isReviewing ? verb : 'Review changes');
+  setAttributes(byId('editor-next'), { 'aria-disabled': draft.isSaving, 'data-is-danger': draft.target?.deleted && !draft.theirs });
   setAttributes(byId('editor-back'), { hidden: !isTyped(draft) || !draft.isReviewing, disabled: draft.isSaving });
   setText(byId('editor-cancel'), hasWork(draft) ? 'Discard draft' : 'Cancel');
   byId('editor-cancel').disabled = Boolean(draft.isSaving);
@@ -129,10 +153,19 @@ function drawDraft(draft) {
  */
 
 /**
- * Calls changed() when a draft begins or ends, and saved() after a write.
- * @param {{changed: () => void, saved: (change: Change) => void}} handlers
+ * @typedef {object} Discarded
+ * @property {string} hex
+ * @property {string} link  of the draft's place
+ * @property {() => boolean} bringBack  false: the place has another draft by now
  */
-export function createEditor({ changed, saved }) {
+
+/**
+ * Calls changed() when a draft begins or ends, saved() after a write, and visit() to go to a draft's place.
+ * @param {import('./access.js').Access} access
+ * @param {{changed: () => void, saved: (change: Change) => void, discarded: (draft: Discarded) => void,
+ *   visit: (link: string) => void}} handlers
+ */
+export function createEditor(access, { changed, saved, discarded, visit }) {
   const drafts = new Map(); // by the link of their place
   let link = null;
   const current = () => drafts.get(link);
@@ -149,6 +182,12 @@ export function createEditor({ changed, saved }) {
     draw();
     const isNaming = draft.hex === undefined && (draft.name === '' || hexOf(draft) === draft.folder);
     byId(draft.isReviewing ? 'editor-next' : isNaming ? 'editor-name' : 'editor-text').focus();
+  }
+
+  // Someone who is typing keeps the focus, so that their next keys press no button.
+  function showConflict() {
+    if (!document.activeElement.matches('#editor-text, #editor-name')) byId('conflict').focus({ preventScroll: true });
+    byId('conflict').scrollIntoView({ block: 'nearest' });
   }
 
   function begin(draft) {
@@ -182,38 +221,51 @@ export function createEditor({ changed, saved }) {
     const [hex, target] = [hexOf(draft), targetOf(draft)];
     step({ isSaving: true, wasSent: true });
     try {
-      const { isConflict, revision } = await sendChange({ hex, base: draft.base, target, at: draft.at });
+      const { isConflict, revision } = await sendChange({ hex, base: draft.base, target });
       if (isConflict) {
         const body = await fetchVersionAfter(hex, revision);
         draft.problem = 'Nothing was written, because the key has changed. This node cannot show that change yet.';
         if (body) compare(draft, body.version ?? ABSENT);
       } else {
         const { deleted, value, value_bytes: size } = target;
-        finish(draft, { revision, deleted, value, value_bytes: size, lease: draft.base.lease }, true);
+        finish(draft, { revision, deleted, value, value_bytes: size, lease: draft.base.deleted ? target.lease : draft.base.lease, is_lock: !deleted && draft.base.is_lock }, true);
       }
     } catch (error) {
       draft.problem = `${describeFailure(error)}${isTyped(draft) ? ' Your draft is kept.' : ''}`;
     }
     draft.isSaving = false;
     draw();
-    if (draft === current() && draft.theirs) byId('conflict').focus();
+    if (draft === current() && draft.theirs) showConflict();
   }
 
   function review() {
-    const problem = problemOf(current());
+    const problem = problemOf(current(), access);
     step({ problem, isReviewing: problem === '' || !isTyped(current()) });
   }
 
   function next() {
     const draft = current();
-    if (draft.isSaving || draft.theirs) return;
-    if (draft.isReviewing && problemOf(draft) === '') save(draft);
+    if (draft.isSaving) return;
+    if (draft.theirs) showConflict();
+    else if (draft.isReviewing && problemOf(draft, access) === '') save(draft);
     else review();
   }
 
+  // The place is loaded again, which finds a change that happened meanwhile.
+  function bringBack(draft) {
+    if (drafts.has(draft.link) && hasWork(drafts.get(draft.link))) return false;
+    drafts.set(draft.link, draft);
+    visit(draft.link);
+    changed();
+    step({ isReviewing: false });
+    return true;
+  }
+
   function cancel() {
-    end(current());
+    const draft = current();
+    end(draft);
     byId('crumbs').focus();
+    if (hasWork(draft)) discarded({ hex: hexOf(draft), link: draft.link, bringBack: () => bringBack(draft) });
   }
 
   function back() {
@@ -226,7 +278,7 @@ export function createEditor({ changed, saved }) {
   function merge() {
     const { theirs } = current();
     const format = formatOf(theirs.value);
-    step({ text: mergedText(current()), base: theirs, theirs: null, format, jsonStyle: format.jsonStyle });
+    step({ text: mergeInto(current()).text, base: theirs, theirs: null, format, jsonStyle: format.jsonStyle });
     review();
   }
 
@@ -241,13 +293,17 @@ export function createEditor({ changed, saved }) {
     step({ text: textOfValue(valueOfText(text, format), newFormat), format: newFormat });
   }
 
+  // The browser's own undo also changes a hidden field, whose draft is under review or has ended.
   function type(changes) {
-    Object.assign(current(), { problem: '' }, changes);
+    if (!current() || !isWriting(current())) return;
+    const draft = Object.assign(current(), changes);
+    draft.problem = access.mayWriteSome(hexOf(draft)) ? '' : NO_PERMISSION;
     draw();
   }
 
   byId('editor-text').addEventListener('input', ({ target }) => type({ text: target.value }));
-  byId('editor-name').addEventListener('input', ({ target }) => type({ name: target.value, base: ABSENT, theirs: null }));
+  byId('editor-name').addEventListener('input', ({ target }) => current()?.hex === undefined && type({ name: target.value, base: ABSENT, theirs: null }));
+  byId('editor').addEventListener('beforeinput', (event) => event.target.checkVisibility() || event.preventDefault());
   byId('editor-name').addEventListener('keydown', (event) => {
     if (event.key !== 'Enter' || event.isComposing) return;
     event.preventDefault();
@@ -287,14 +343,13 @@ export function createEditor({ changed, saved }) {
       const isKnown = draft?.theirs?.revision === version.revision;
       if (!draft || draft.isSaving || isKnown || revision < (draft.theirs ?? draft.base).revision) return;
       if (!draft.theirs && modRevisionOf(version) === modRevisionOf(draft.base)) return;
-      const hadFocus = draft === current() && document.activeElement === byId('editor-next');
       compare(draft, version);
       draw();
-      if (hadFocus) byId('conflict').focus();
+      if (draft === current() && draft.theirs) showConflict();
     },
     create: (folder) => begin({ link: folderLink(folder), folder, name: nameOfHex(folder), ...typedDraft(ABSENT) }),
     edit: (hex, base) => begin({ link: keyLink(hex), hex, ...typedDraft(base) }),
     remove: (hex, base) => begin({ link: keyLink(hex), hex, base, target: ABSENT, isReviewing: true }),
-    restore: (hex, base, target, at) => begin({ link: keyLink(hex), hex, base, target, at, isReviewing: true }),
+    restore: (hex, base, target) => begin({ link: keyLink(hex), hex, base, target, isReviewing: true }),
   };
 }

@@ -28,7 +28,7 @@ const KEY_COLUMNS = [
 function createSizes(id, columns) {
   const update = createTable(byId(id), columns, (row) => row.id, (row) => ({ class: row.label ? 'is-sum' : null }));
   return (rows, total) => {
-    update(rows.map((row, i) => ({ ...row, id: String(i) })));
+    update(rows.map((row, i) => ({ ...row, id: row.label || row.key_is_cut ? `row ${i}` : row.key_hex })));
     [...byId(id).tBodies[0].rows].forEach(({ style }, i) => style.setProperty('--share', rows[i].label ? 0 : sizeOf(rows[i]) / sizeOf(total)));
   };
 }

@@ -73,6 +73,31 @@ export function jsonStyleOf(text) {
   return ['', ' '].map((space) => ({ space, end })).find((style) => oneLineJson(text, style) === text) ?? null;
 }
 
+// How often each name occurs again within one object. The text may be unfinished.
+function repeatsOf(text) {
+  const repeats = new Map();
+  const scopes = []; // the names of each open object or array
+  const tokens = text.match(TOKEN) ?? [];
+  for (const [i, token] of tokens.entries()) {
+    if (opens(token)) scopes.push(new Set());
+    if (closes(token)) scopes.pop();
+    if (tokens[i + 1] !== ':' || scopes.length === 0 || jsonErrorOf(token)) continue;
+    const name = JSON.stringify(JSON.parse(token)); // escapes can spell one name in several ways
+    if (scopes.at(-1).has(name)) repeats.set(name, (repeats.get(name) ?? 0) + 1);
+    scopes.at(-1).add(name);
+  }
+  return repeats;
+}
+
+/**
+ * A name, in quotes, that an object of the text repeats more often than any of the originals does, or ''.
+ * @type {(text: string, originals: string[]) => string}
+ */
+export function newlyRepeatedName(text, originals) {
+  const known = originals.map(repeatsOf);
+  return [...repeatsOf(text)].find(([name, times]) => known.every((repeats) => times > (repeats.get(name) ?? 0)))?.[0] ?? '';
+}
+
 /**
  * Splits valid JSON for highlighting.
  * @param {string} text

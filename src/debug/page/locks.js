@@ -36,6 +36,8 @@ const LEASE_COLUMNS = [
   { name: 'keys', head: 'keys', isNumber: true, cell: ({ keys }) => count(keys) },
 ];
 
+const hasTtl = (rows) => rows.some((row) => row.remaining_ttl_s !== null);
+
 function noteOn(rows, more, command) {
   const lacksTtl = rows.some((row) => row.granted_ttl_s > 0 && row.remaining_ttl_s === null);
   return [
@@ -46,12 +48,14 @@ function noteOn(rows, more, command) {
 }
 
 export function createLocks() {
-  const update = createTable(byId('locks-table'), LOCK_COLUMNS, ({ id }) => id);
+  const update = createTable(byId('locks-table'), LOCK_COLUMNS, (row) => `${row.key_hex} ${row.lease}`);
+  let rows = [];
   return {
     ids: ['locks'],
+    hasTtl: () => hasTtl(rows),
     url: ({ hex }) => `debug/data?view=locks&prefix=${percentEncoded(hex)}`,
     show({ locks, more }) {
-      const rows = locks.flatMap((lock, i) => lock.queue.map((row, position) => ({ ...row, lock, position, id: `${i} ${position}` })));
+      rows = locks.flatMap((lock) => lock.queue.map((row, position) => ({ ...row, lock, position })));
       update(rows);
       return noteOn(rows, more, 'phalanx locks');
     },
@@ -60,10 +64,13 @@ export function createLocks() {
 
 export function createLeases() {
   const update = createTable(byId('leases-table'), LEASE_COLUMNS, ({ lease }) => lease);
+  let rows = [];
   return {
     ids: ['leases'],
+    hasTtl: () => hasTtl(rows),
     url: () => 'debug/data?view=leases',
     show({ leases, more }) {
+      rows = leases;
       update(leases);
       return noteOn(leases, more, 'phalanx lease list');
     },

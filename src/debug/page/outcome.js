@@ -4,7 +4,7 @@
 import { byId, element, setAttributes } from './dom.js';
 import { dayAndClock } from './format.js';
 import { clientOf } from './locks.js';
-import { keyLink, nameOfHex } from './names.js';
+import { folderLink, keyLink, nameOfHex } from './names.js';
 import { fetchVersionAfter, sendChange } from './requests.js';
 
 /** @typedef {import('./requests.js').Version} Version */
@@ -27,19 +27,21 @@ export const describeFailure = ({ isInDoubt, message }) => `${isInDoubt ? 'The w
 const verbOf = ({ before, after }) => (after.deleted ? 'Deleted' : before.deleted ? 'Created' : 'Saved');
 
 /**
- * Returns a function that reports a change. Calls undone() with the version that an undo has written.
+ * Calls undone() with the version that an undo has written.
  * @param {(hex: string, version: Version) => void} undone
  */
 export function createOutcome(undone) {
-  let undoable = null;
+  let offered = null; // what Undo does
   let isUndoing = false;
 
-  function say(hex, lead, rest, { offer = null, tone = null } = {}) {
-    undoable = offer;
+  function say(link, lead, rest, { offer = null, tone = null } = {}) {
+    offered = offer;
     setAttributes(byId('outcome'), { hidden: false, 'data-tone': tone });
-    byId('outcome-text').replaceChildren(`${lead} `, element('a', { href: keyLink(hex) }, nameOfHex(hex)), rest);
+    byId('outcome-text').replaceChildren(`${lead} `, element('a', { href: link.href }, nameOfHex(link.hex) || 'a new key'), rest);
     byId('outcome-undo').hidden = offer === null;
   }
+
+  const sayOfKey = (hex, ...words) => say({ hex, href: keyLink(hex) }, ...words);
 
   async function undo(change) {
     const { hex, before, after } = change;
@@ -47,30 +49,46 @@ export function createOutcome(undone) {
       const { isConflict, revision } = await sendChange({ hex, base: after, target: before, at: after.revision - 1 });
       if (isConflict) {
         const body = await fetchVersionAfter(hex, revision);
-        say(hex, 'Not undone:', ` has changed again. ${body ? describeChange(body.version) : ''}`, { tone: 'bad' });
+        sayOfKey(hex, 'Not undone:', ` has changed again. ${body ? describeChange(body.version) : ''}`, { tone: 'bad' });
       } else {
-        say(hex, 'Undid the change of', ` in revision ${revision}.`);
+        const lock = before.is_lock && after.deleted ? ' If others wait for this lock, the key is now behind them.' : '';
+        sayOfKey(hex, 'Undid the change of', ` in revision ${revision}.${lock}`);
         undone(hex, { ...before, revision, at_ms: null });
       }
     } catch (error) {
-      say(hex, 'Undo of', ` failed. ${describeFailure(error)}`, { offer: change, tone: 'bad' });
+      sayOfKey(hex, 'Undo of', ` failed. ${describeFailure(error)}`, { offer: () => undo(change), tone: 'bad' });
     }
   }
 
-  byId('outcome-undo').addEventListener('click', async () => {
-    if (isUndoing) return;
+  // The draft may have to wait for another one at its place.
+  function revive({ hex, link, bringBack }) {
+    const offer = () => revive({ hex, link, bringBack });
+    if (bringBack()) byId('outcome').hidden = true;
+    else say({ hex, href: link }, 'Save or discard the newer draft of', ' first.', { offer, tone: 'bad' });
+  }
+
+  byId('outcome-undo').addEventListener('click', async (event) => {
+    if (isUndoing || event.detail > 1) return; // a double click was meant for what was here before
     isUndoing = true;
-    await undo(undoable);
+    await offered();
     isUndoing = false;
-    if (undoable === null) byId('outcome-close').focus();
   });
   byId('outcome-close').addEventListener('click', () => {
     byId('outcome').hidden = true;
     byId('crumbs').focus({ preventScroll: true });
   });
 
-  return function report(change) {
-    if (change.isOwn) say(change.hex, verbOf(change), ` in revision ${change.after.revision}.`, { offer: change });
-    else say(change.hex, 'The change is applied to', `. ${describeChange(change.after)}`);
+  return {
+    // Undo then follows the key's link. It does not get the focus itself, or a second Enter would undo the change.
+    focus: () => byId('outcome-text').focus({ preventScroll: true }),
+    /** @param {import('./editor.js').Change} change */
+    saved(change) {
+      if (change.isOwn) sayOfKey(change.hex, verbOf(change), ` in revision ${change.after.revision}.`, { offer: () => undo(change) });
+      else sayOfKey(change.hex, 'The change is applied to', `. ${describeChange(change.after)}`);
+    },
+    /** @param {import('./editor.js').Discarded} draft */
+    discarded: (draft) => say({ hex: draft.hex, href: draft.link }, 'Discarded the draft of', '.', { offer: () => revive(draft) }),
+    /** @type {(hex: string, at: number, revision: number, offer: () => void) => void} */
+    rolledBack: (hex, at, revision, offer) => say({ hex, href: folderLink(hex) }, 'Rolled', ` back to revision ${at}, in revision ${revision}.`, { offer }),
   };
 }

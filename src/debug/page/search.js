@@ -1,6 +1,6 @@
-// Finds keys by a part of their name. The matches take the place of the tree while the field has text.
+// Finds keys by a part of their name, and on request deleted ones. The matches take the place of the tree while the field has text.
 
-import { byId, setAttributes, setText } from './dom.js';
+import { byId, setText } from './dom.js';
 import { count } from './format.js';
 import { foldersOf, hexOfName, keyLink, nameOfHex, percentEncoded } from './names.js';
 import { fetchBody } from './requests.js';
@@ -11,12 +11,16 @@ const TYPING_PAUSE_MS = 200;
 
 const lowerCase = (text) => text.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
 
-function describe({ entries, scanned, next, error, isRunning }) {
+// Text that is pasted often has a space or a line ending around it.
+const soughtIn = (text) => text.trim() || text;
+
+function describe({ entries, scanned, next, error, isRunning, isDeleted }) {
   if (error) return `The search failed: ${error.message}.`;
   if (isRunning) return 'Searching\u2026';
   const matches = `${count(entries.length)} ${entries.length === 1 ? 'match' : 'matches'}`;
-  const keys = `${count(scanned)} ${scanned === 1 ? 'key' : 'keys'}`;
-  return next ? `${matches} so far. The search stopped early, after ${keys}.` : `${matches} in ${keys}.`;
+  const keys = `${count(scanned)} ${isDeleted ? 'deleted ' : ''}${scanned === 1 ? 'key' : 'keys'}`;
+  const limit = isDeleted ? ' Keys that were deleted before the last compaction are not found.' : '';
+  return next ? `${matches} so far. The search stopped early, after ${keys}.` : `${matches} in ${keys}.${limit}`;
 }
 
 /** @param {(link: string) => boolean} hasDraft */
@@ -25,7 +29,7 @@ export function createSearch(hasDraft) {
   const show = createRows(byId('matches'), { toggle: () => {}, leaveUpward: () => field.focus() });
   let selected = { hex: '', isKey: false };
   let folder = ''; // of the selection, when the search began
-  let search = null; // { text, prefix, entries, scanned, next, error, isRunning }
+  let search = null; // { text, prefix, isDeleted, entries, scanned, next, error, isRunning }
   let timer = 0;
 
   function rowOf(entry) {
@@ -33,42 +37,54 @@ export function createSearch(hasDraft) {
     const start = lowerCase(name).lastIndexOf(lowerCase(search.text));
     const match = start < 0 ? [0, 0] : [start, start + search.text.length];
     const isSelected = selected.isKey && selected.hex === entry.key_hex;
-    return { id: href, kind: 'key', level: 1, name, href, match, detail: detailOf(entry), isSelected, hasDraft: hasDraft(href) };
+    return { id: href, kind: 'key', level: 1, name, href, match, detail: search.isDeleted ? 'deleted' : detailOf(entry), isSelected, hasDraft: hasDraft(href) };
   }
 
   function draw() {
     byId('tree-pane').hidden = search !== null;
     byId('search-pane').hidden = search === null;
     if (search === null) return;
-    const hex = hexOfName(search.text);
-    const isMissing = !search.isRunning && !search.error && !search.entries.some((entry) => entry.key_hex === hex);
     show(search.entries.map(rowOf));
     setText(byId('search-note'), describe(search));
     byId('search-more').hidden = !search.next;
     byId('search-scope').hidden = folder === '';
     setText(byId('search-folder'), nameOfHex(folder));
-    // A deleted key is not found, but may still have a history.
-    setAttributes(byId('search-history'), { hidden: !isMissing, href: keyLink(hex) });
+    setText(byId('search-deleted'), search.isDeleted ? 'Look for an existing key' : 'Look for a deleted key');
+  }
+
+  async function fetchMatches(current) {
+    const [prefix, text, start] = [current.prefix, hexOfName(current.text), current.next].map(percentEncoded);
+    try {
+      const page = await fetchBody(`debug/data?view=${current.isDeleted ? 'deleted' : 'search'}&prefix=${prefix}&text=${text}&start=${start}`);
+      Object.assign(current, { entries: [...current.entries, ...page.entries], scanned: current.scanned + page.scanned, next: page.next_hex });
+    } catch (error) {
+      current.error = error;
+    }
   }
 
   async function proceed(current) {
     Object.assign(current, { isRunning: true, error: null });
     draw();
-    const [prefix, text, start] = [current.prefix, hexOfName(current.text), current.next].map(percentEncoded);
-    try {
-      const page = await fetchBody(`debug/data?view=search&prefix=${prefix}&text=${text}&start=${start}`);
-      Object.assign(current, { entries: [...current.entries, ...page.entries], scanned: current.scanned + page.scanned, next: page.next_hex });
-    } catch (error) {
-      current.error = error;
-    }
+    await fetchMatches(current);
     current.isRunning = false;
     draw();
   }
 
-  async function begin() {
+  // The old matches stay until the new ones are there, and so does the focus.
+  async function repeat() {
+    const old = search;
+    if (old === null || old.isRunning) return;
+    const fresh = { ...old, entries: [], scanned: 0, next: '', error: null };
+    await fetchMatches(fresh);
+    if (search === old) search = fresh;
+    draw();
+  }
+
+  async function begin(isDeleted = search?.isDeleted ?? false) {
     clearTimeout(timer);
     if (search === null) folder = foldersOf(selected.hex).at(-1) ?? '';
-    search = field.value === '' ? null : { text: field.value, prefix: isScoped.checked ? folder : '', entries: [], scanned: 0, next: '' };
+    const [text, prefix] = [soughtIn(field.value), isScoped.checked ? folder : ''];
+    search = text === '' ? null : { text, prefix, isDeleted, entries: [], scanned: 0, next: '' };
     if (search === null) draw();
     else await proceed(search);
   }
@@ -77,21 +93,22 @@ export function createSearch(hasDraft) {
 
   field.addEventListener('input', () => {
     clearTimeout(timer);
-    timer = setTimeout(begin, field.value === '' ? 0 : TYPING_PAUSE_MS);
+    timer = setTimeout(() => begin(), field.value === '' ? 0 : TYPING_PAUSE_MS);
   });
   field.addEventListener('keydown', async (event) => {
     if (event.isComposing || !['ArrowDown', 'Enter', 'Escape'].includes(event.key)) return;
     event.preventDefault();
     if (event.key === 'Escape') field.value = '';
-    if (field.value !== (search?.text ?? '') || event.key === 'Enter') await begin();
+    if (soughtIn(field.value) !== (search?.text ?? '') || event.key === 'Enter') await begin();
     if (event.key !== 'Escape') firstRow()?.focus();
   });
-  isScoped.addEventListener('change', begin);
+  isScoped.addEventListener('change', () => begin());
+  byId('search-deleted').addEventListener('click', () => begin(!search.isDeleted));
   byId('search-more').addEventListener('click', () => search.isRunning || proceed(search));
 
   return {
     draw,
-    repeat: () => search && begin(),
+    repeat,
     select(place) {
       selected = place;
       draw();

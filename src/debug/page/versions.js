@@ -1,6 +1,7 @@
 // The versions of one key, the newest first: when, by whom, and what changed.
 
-import { createChanges, readableText } from './changes.js';
+import { readableText } from './changes.js';
+import { fetchWhole, loadComparison } from './comparison.js';
 import { byId, element, keep, setAttributes, setText } from './dom.js';
 import { isBinary } from './draft.js';
 import { bytes, iso } from './format.js';
@@ -13,31 +14,39 @@ function undoOf({ revision, cause }, hex) {
   return DELETIONS[cause] ? [] : [element('pre', {}, `phalanx undo ${keyArgument(hex)} -revisions ${revision}`)];
 }
 
+/** @type {(version: {cause: string}) => string} */
+export const deletionOf = ({ cause }) => DELETIONS[cause] ?? 'deleted';
+
+function createDetails(version, hex) {
+  const text = element('pre');
+  const details = element('details', {}, element('summary', { class: 'dim' }, 'Value'), text);
+  const show = ({ value, value_is_cut: isCut }) => setText(text, `${readableText(value)}${isCut ? '\n[\u2026] The rest is not shown.' : ''}`);
+  show(version);
+  details.addEventListener('toggle', () => fetchWhole(hex, version).catch(() => version).then(show));
+  return details;
+}
+
 // How the value differs from the version before, and the value itself on request.
 function bodyOf(version, older, hex) {
   if (version.deleted) return undoOf(version, hex);
-  const whole = element('details', {}, element('summary', { class: 'dim' }, 'Value'), element('pre', {}, readableText(version.value)));
-  if (!older || older.deleted) return [whole];
-  if (older.value !== version.value) return [createChanges(older.value, version.value), whole];
-  return [element('p', { class: 'dim' }, version.value_is_cut ? 'No change in the part that is shown.' : 'Same value.'), whole];
+  return [...(older && !older.deleted ? [loadComparison(hex, older, version)] : []), createDetails(version, hex)];
 }
 
-function actionOf({ deleted, cause, version }) {
-  if (deleted) return DELETIONS[cause] ?? 'deleted';
-  return version === 1 ? 'created' : 'updated';
+function actionOf(version) {
+  if (version.deleted) return deletionOf(version);
+  return version.version === 1 ? 'created' : 'updated';
 }
 
 function createRestoreButton(restore) {
   const problem = element('span', { 'data-tone': 'bad', role: 'alert' });
-  const button = element('button', { type: 'button', class: 'for-editing' }, 'Restore\u2026');
+  const button = element('button', { type: 'button', class: 'for-editing for-writing' }, 'Restore\u2026');
   button.addEventListener('click', () => restore().catch((error) => setText(problem, `Not restored: ${error.message}`)));
   return [button, problem];
 }
 
 // The time is in UTC, as `phalanx get -time` takes it.
-function createVersion({ version, older, hex, at }, restore) {
-  const size = `${bytes(version.value_bytes)}${version.value_is_cut ? ', only the first 16 kB are shown' : ''}`;
-  const canRestore = at !== null && !version.deleted && !isBinary(version);
+function createVersion({ version, older, hex }, restore) {
+  const canRestore = !version.deleted && !isBinary(version);
   const head = element(
     'p',
     {},
@@ -45,26 +54,25 @@ function createVersion({ version, older, hex, at }, restore) {
     element('span', { 'data-tone': version.deleted ? 'warn' : null }, actionOf(version)),
     element('time', {}, iso(version.at_ms) || 'time unknown'),
     element('span', {}, clientOf(version)),
-    version.deleted ? null : element('span', { class: 'dim' }, size),
-    ...(canRestore ? createRestoreButton(() => restore(version.revision, at)) : []),
+    version.deleted ? null : element('span', { class: 'dim' }, bytes(version.value_bytes)),
+    ...(canRestore ? createRestoreButton(() => restore(version)) : []),
   );
   return element('li', {}, head, ...bodyOf(version, older, hex));
 }
 
-// Calls restore() with a version's revision, and the last revision at which the key had that version. A compaction may
-// have removed the first, and still keep the version.
+// Calls restore() with a version of the list.
 export function createVersions(restore) {
   return {
     ids: ['versions'],
     url: ({ hex, before }) => `debug/data?view=versions&prefix=${percentEncoded(hex)}&before=${encodeURIComponent(before)}`,
     show({ versions, more }, { hex, before }) {
-      const lastRevisionOf = (i) => (i > 0 ? versions[i - 1].revision - 1 : before ? before - 1 : null);
       // The last one is only compared with. The next page begins with it.
-      const rows = versions.map((version, i) => ({ version, older: versions[i + 1], hex, at: lastRevisionOf(i) })).slice(0, more ? -1 : undefined);
-      keep(byId('versions-list'), rows, ({ version, at }) => `${hex} ${version.revision} ${at}`, (row) => createVersion(row, restore), () => {});
+      const rows = versions.map((version, i) => ({ version, older: versions[i + 1], hex })).slice(0, more ? -1 : undefined);
+      const update = (item, row) => item.classList.toggle('is-current', row === rows[0] && !before);
+      keep(byId('versions-list'), rows, ({ version }) => `${hex} ${version.revision}`, (row) => createVersion(row, restore), update);
       setAttributes(byId('versions-older'), { hidden: !more, href: more && `${keyLink(hex)}&before=${rows.at(-1).version.revision}` });
       setAttributes(byId('versions-newest'), { hidden: !before, href: keyLink(hex) });
-      return versions.length === 0 ? 'No versions of this key are retained.' : '';
+      return versions.length === 0 ? 'The history has no key of exactly this name.' : '';
     },
   };
 }

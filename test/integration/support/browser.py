@@ -41,11 +41,12 @@ class Browser:
         self._next_id = 0
         self._rest = b""
         self._loaded = set()
-        self._launch(find_browser(), home)
+        self._launch(home)
         story.at_end(self.end)
         self._session = self._open_page()
 
-    def _launch(self, program, home):
+    def _launch(self, home):
+        program = find_browser()
         to_read, self._to = os.pipe()
         self._from, to_write = os.pipe()
         # bash puts the pipes where they belong: only a command can, see DIE_WITH_THE_TEST.
@@ -202,5 +203,8 @@ class Browser:
             pass
         self.process.wait()
         wait_until(lambda: group_is_gone(self.process.pid), 20, "the end of the browser's processes")
+        self._close_connection()
+
+    def _close_connection(self):
         os.close(self._to)
         os.close(self._from)

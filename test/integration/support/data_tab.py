@@ -1,13 +1,16 @@
-"""The dashboard's Data tab, used as a person uses it."""
+"""The dashboard's Data tab, used as a person uses it. With PHALANX_BROWSER=firefox, that is the browser."""
 
 import json
+import os
 import urllib.parse
 
 from support.background import Background
 from support.browser import Browser
+from support.firefox import Firefox
 from support.story import expect
 
-KEY_CODES = {"Enter": 13, "Escape": 27, "ArrowLeft": 37, "ArrowRight": 39, "ArrowDown": 40, "/": 191, "e": 69}
+KEY_CODES = {"Tab": 9, "Enter": 13, "Escape": 27, "ArrowLeft": 37, "ArrowRight": 39, "ArrowDown": 40, "/": 191,
+             "e": 69, "z": 90}
 
 
 def start_dashboard(story, address, *words, **environment):
@@ -22,7 +25,7 @@ def visible(selector):
     return f"[...document.querySelectorAll({json.dumps(selector)})].filter((node) => node.checkVisibility())"
 
 
-class DataTab(Browser):
+class DataTab(Firefox if os.environ.get("PHALANX_BROWSER") == "firefox" else Browser):
     def __init__(self, story, url, width=1440):
         super().__init__(story)
         self.resize(width)
@@ -45,12 +48,25 @@ class DataTab(Browser):
         for name in names:
             self.press(name, name, KEY_CODES[name], control)
 
+    def go(self, link):
+        self.evaluate(f"new Promise((done) => {{ const hash = '{link}'; if (location.hash === hash) done();"
+                      " addEventListener('hashchange', () => done()); location.hash = hash; })")
+
     def select(self, key):
         """Goes to a key by its link."""
-        self.evaluate(f"new Promise((done) => {{ const hash = '#data?key={urllib.parse.quote(key)}';"
-                      " if (location.hash === hash) done();"
-                      " addEventListener('hashchange', done); location.hash = hash; })")
-        self.see("#value")
+        self.go(f"#data?key={urllib.parse.quote(key)}")
+        self.wait(f"{visible('#value')}.some((node) => !node.textContent.includes('Loading…'))"
+                  f" || {visible('#editor')}.length > 0", f"the key {key!r}")
+
+    def select_folder(self, folder):
+        self.go(f"#data?prefix={urllib.parse.quote(folder)}")
+
+    def focused(self):
+        """The ID of the element that has the focus, or else its text."""
+        return self.evaluate("document.activeElement.id || document.activeElement.textContent.slice(0, 80)")
+
+    def see_revision(self, revision):
+        self.wait(f"document.getElementById('data-as-of').textContent.includes('revision {revision},')", "a refresh")
 
     def see_rows(self, names, selector="#tree"):
         """Each name is indented by its level."""

@@ -1,0 +1,26 @@
+// Keeps the keyboard's place when an update removes or hides the element that has the focus. Browsers would drop the
+// focus, and some then begin again at the top of the page.
+
+const isShown = (node) => node.isConnected && node.checkVisibility();
+
+/**
+ * The nearest ancestor that is still shown takes the focus.
+ * @param {HTMLElement} root
+ */
+export function keepFocusIn(root) {
+  let path = []; // the focused element and its ancestors, while it is within the root
+
+  document.addEventListener('focusin', (event) => {
+    path = root.contains(event.target) ? event.composedPath().filter((node) => node instanceof Element && root.contains(node)) : [];
+  });
+  document.addEventListener('pointerdown', ({ target }) => {
+    if (!path[0]?.contains(target)) path = [];
+  });
+  new MutationObserver(() => {
+    if (path.length === 0 || isShown(path[0])) return;
+    const heir = path.find(isShown);
+    path = [];
+    if (heir && heir.tabIndex < 0) heir.tabIndex = -1;
+    heir?.focus({ preventScroll: true });
+  }).observe(root, { subtree: true, childList: true, attributeFilter: ['hidden', 'class'] });
+}

@@ -1,0 +1,179 @@
+#!/usr/bin/env python3
+"""A folder in the Data tab: its values, its locks, its recent changes, and the rollback to one of them."""
+
+import json
+
+from support import expect, main, test
+from support.data_tab import DataTab, start_dashboard, visible
+from support.editing import COLLEAGUE, MARKUP, SecureCluster, open_alone
+from support.queue import grant, start_lock, unlock
+from support.scene import ask
+from support.shell import Shell
+
+
+def texts(tab, selector):
+    return tab.evaluate(f"{visible(selector)}.map((node) => node.textContent)")
+
+
+def roll_back_to(tab, revision):
+    """Up to the review."""
+    tab.click("Roll back to here…", f"#revisions li[data-key*=' {revision} '] button")
+    tab.wait("document.getElementById('rollback-summary').textContent !== 'Comparing…'", "the review")
+
+
+@test
+def a_folder_is_rolled_back_and_forward_again_on_the_secure_cluster(story):
+    cluster = SecureCluster(story)
+    for key, value in ("a", "a=1\nb=1\n"), ("gone", MARKUP), ("same", "1"):
+        cluster.ok("put", f"shop/app/{key}", value)
+    good = cluster.ok("export", "shop/app/")
+    for words in ("put", "shop/app/a", "a=2\nb=1\n"), ("del", "shop/app/gone"), ("put", "shop/app/new", "n"):
+        cluster.as_colleague(*words)
+    cluster.ok("put", "shop/app2/outside", "stays")
+    bad = cluster.ok("export", "shop/app/")
+    logged = [line.split("\t") for line in cluster.ok("log", "shop/app/").splitlines()]
+    tab = cluster.open_tab()
+    tab.select_folder("shop/app/")
+    tab.see("#revisions", COLLEAGUE)
+    expect(texts(tab, "#revisions b") == [f"revision {line[0]}" for line in logged], logged)
+    expect(texts(tab, "#revisions .change a") == [line[-1] for line in logged])
+    expect(tab.changes("#revisions")[:4] == ["+n", f"-{MARKUP}", "-a=1", "+a=2"], tab.changes("#revisions"))
+    expect(texts(tab, "#values tbody a") == ["a", "a=2 ↵ b=1 ↵ ", "new", "n", "same", "1"], texts(tab, "#values a"))
+    expect(len(texts(tab, "#revisions button")) == len(logged) - 1, "the newest revision is the present")
+    tab.expect_to_fit()
+
+    roll_back_to(tab, logged[3][0])
+    expect(tab.changes("#rollback") == ["-a=2", "+a=1", f"+{MARKUP}", "-n"], tab.changes("#rollback"))
+    expect(cluster.ok("export", "shop/app/") == bad and not tab.is_shown(".evil"))
+    command = tab.text("#rollback-command").split()[1:]
+    tab.expect_to_fit()
+    tab.click("Roll back")
+    tab.see("#values", "gone")
+    expect(cluster.ok("export", "shop/app/") == good and cluster.ok("get", "shop/app2/outside") == "stays")
+    newest = [line.split("\t") for line in cluster.ok("log", "shop/app/").splitlines()[:3]]
+    expect(len({line[0] for line in newest}) == 1 and all("deploy" in line[2] for line in newest), newest)
+
+    tab.click("Undo")
+    tab.see("#rollback-summary", "3 keys")
+    tab.click("Roll back")
+    tab.see("#values", "new")
+    expect(cluster.ok("export", "shop/app/") == bad)
+    cluster.ok(*command)
+    expect(cluster.ok("export", "shop/app/") == good)
+    tab.expect_quiet()
+
+
+@test
+def a_rollback_writes_only_what_was_reviewed(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    client.put("app/same", "1")
+    revision = client.put("app/binary", b"\xff\0").revision
+    client.put("app/binary", "text")
+    lease = grant(client)
+    tab.select_folder("app/")
+    for change, line in ((lambda: client.put("app/binary", "newer"), "-newer"),
+                         (lambda: client.delete("app/same"), "+1"),
+                         (lambda: client.put("app/added", "late"), "-late")):
+        ask(client, f'KV/Put key:"app/worker" value:"up" lease:{lease}')
+        roll_back_to(tab, revision)
+        tab.see("#rollback-summary", "Keys with a lease")
+        change()
+        tab.click("Roll back")
+        tab.see("#rollback-problem", "Nothing was written")
+        tab.see("#rollback-changes .row", line[1:])
+        expect(line in tab.changes("#rollback") and client.get("app/binary").value == b"newer", line)
+        tab.click("Cancel", "#rollback button")
+
+    roll_back_to(tab, revision)
+    client.put("elsewhere", "1")
+    ask(client, f'KV/Put key:"app/worker" value:"busy" lease:{lease}')
+    tab.click("Roll back")
+    tab.see("#outcome", f"Rolled app/ back to revision {revision}")
+    expect([client.get(f"app/{key}").value for key in ("binary", "same", "worker")] == [b"\xff\0", b"1", b"busy"])
+    expect(not client.get("app/added").found)
+    tab.expect_quiet(409)
+
+
+@test
+def a_rollback_that_is_impossible_says_why(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    first = client.put("app/key", "1").revision
+    client.delete("app/key")
+    client.put("app/key", "2")
+    tab.select_folder("app/")
+    roll_back_to(tab, first + 1)
+    tab.see("#rollback-problem", "every key under app/ would be deleted")
+    tab.click("Roll back")
+    tab.key("Escape")
+    tab.see("#revisions")
+    roll_back_to(tab, first)
+    ask(client, f"KV/Compact revision:{first + 2}")
+    tab.click("Roll back")
+    tab.see("#rollback-problem", "Nothing was written: that version is no longer in the history")
+    tab.click("Cancel", "#rollback button")
+    tab.see("#revisions-note", f"up to revision {first + 2} are compacted")
+    expect(client.get("app/key").value == b"2")
+    tab.expect_quiet(422)
+
+
+@test
+def changes_come_in_pages_and_only_a_small_folder_shows_its_values(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    keys = [f"app/{n:02}" for n in range(31)]
+    for key in keys[:30]:
+        client.put(key, "1")
+    tab.select_folder("app/")
+    tab.see("#values", "29")
+    client.put(keys[30], "1")
+    tab.wait("document.getElementById('values').hidden", "that the values of a large folder are hidden")
+    ask(client, 'KV/DeleteRange key:"app/" range_end:"app0"')
+    expected = keys + keys[::-1]
+    for first in range(0, len(expected), 10):
+        if first > 0:
+            tab.click("Older changes", "a")
+        tab.wait(f"JSON.stringify({visible('#revisions .change a')}.map((link) => link.textContent)) ==="
+                 f" JSON.stringify({json.dumps(expected[first:first + 10])})", f"the changes from {first} on")
+    expect(not tab.is_shown("#revisions-older"))
+    tab.expect_quiet()
+
+    tab.open(start_dashboard(story, server.address).url + "#data?prefix=app/")
+    tab.see("#revisions li")
+    expect(not tab.is_shown("#revisions button"))
+
+
+@test
+def locks_follow_in_a_large_store_or_are_marked_as_old(story):
+    server = story.server().start()
+    client = server.client()
+    Shell(server.address).ok("import", "-timeout", "120s", stdin=b"".join(b"big/%05d\t1\n" % n for n in range(12_000)))
+    first = start_lock(client, "job", grant(client)).result().key
+    waiter = start_lock(client, "job", grant(client))
+    tab = DataTab(story, start_dashboard(story, server.address).url)
+    tab.select_folder("job/")
+    tab.see("#locks-table", "1 of 1")
+    unlock(client, first)
+    second = waiter.result().key
+    holder = "#locks-table tbody tr:only-child"
+    tab.see(holder, second.decode())
+    ttl = tab.text(f"{holder} [data-name=ttl]")
+    tab.wait(f"document.querySelector('{holder} [data-name=ttl]').innerText !== '{ttl}'", "that the TTL runs", 60)
+
+    tab.evaluate("""((real) => {
+        const pause = () => new Promise((done) => { setTimeout(done, 2000); });
+        window.fetch = async (url, options) => (url.includes('view=locks') && await pause(), real(url, options));
+        window.hurry = () => { window.fetch = real; };
+    })(fetch)""")
+    tab.click("Refresh")
+    tab.see("#locks.is-old .head", "Out of date: as of revision")
+    unlock(client, second)
+    tab.evaluate("hurry()")
+    tab.click("Refresh")
+    tab.see("#locks:not(.is-old) #locks-note", "None.")
+    tab.expect_quiet()
+
+
+if __name__ == "__main__":
+    main()
