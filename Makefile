@@ -356,6 +356,11 @@ python-clients: programs ## run the test suites of etcd's Python clients on Phal
 	scripts/setup.sh python-clients
 	test/foreign/python/run.sh
 
+firefox: programs ## run the cases of the dashboard's editor in Firefox
+	scripts/setup.sh test
+	scripts/setup.sh firefox
+	for name in edit drafts folder; do PHALANX_BROWSER=firefox /usr/bin/python3 test/integration/dashboard_$${name}_test.py || exit; done
+
 proxies: programs ## try haproxy, curl and etcd3gw on a node, and on etcd as the control
 	scripts/setup.sh test
 	scripts/setup.sh proxies

@@ -135,7 +135,7 @@ package_packages=(
 )
 
 usage() {
-    echo "usage: scripts/setup.sh [build|quick|test|suite|lint|debootstrap|containers|systemd|go|node|java|fuzz|browser|model|runtime|package|patroni|proxies|python-clients|arm64|libraries]" >&2
+    echo "usage: scripts/setup.sh [build|quick|test|suite|lint|debootstrap|containers|systemd|go|node|java|fuzz|browser|firefox|model|runtime|package|patroni|proxies|python-clients|arm64|libraries]" >&2
     exit 2
 }
 
@@ -163,6 +163,7 @@ case "${1:-all}" in
     java) wanted=(default-jdk-headless maven) ;;
     fuzz) wanted=("${fuzz_packages[@]}") ;;
     browser) wanted=("${browser_packages[@]}") ;;
+    firefox) wanted=("${browser_packages[@]}" firefox-esr python3-websocket) ;;
     model) wanted=("${model_packages[@]}") ;;
     runtime) wanted=("${runtime_packages[@]}") ;;
     package) wanted=("${package_packages[@]}") ;;
