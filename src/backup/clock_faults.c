@@ -1,6 +1,6 @@
 #include "backup/clock_faults.h"
 
-#include "backup/times.h"
+#include "base/date.h"
 #include "base/text.h"
 #include "os/clock.h"
 
@@ -20,12 +20,12 @@ bool backup__is_in_future(uint64_t at_ms) {
 void backup__warn_of_clock(const struct backup_archive *a, uint64_t error_ms,
                            const struct backup_point *point) {
     char error[TEXT_DURATION_BYTES];
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     struct failure warning;
     failure_print(&warning,
                   "the leader's clock jumped or was wrong by %s when it showed %s, so -time may "
                   "be off by as much: check the result, or use -revision",
-                  text_print_duration(error, error_ms), backup_print_time(time, point->at_ms));
+                  text_print_duration(error, error_ms), date_print_ms(time, point->at_ms));
     backup__warn(a, warning.text);
 }
 

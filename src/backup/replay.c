@@ -2,7 +2,7 @@
 #include "backup/replay.h"
 
 #include "backup/clock_faults.h"
-#include "backup/times.h"
+#include "base/date.h"
 
 #include <inttypes.h>
 
@@ -54,7 +54,7 @@ static bool is_dated_later(const struct backup_replay *r, const struct backup_ma
  * restore stops before a command, and continues past other entries. */
 static bool stops_before(const struct backup_replay *r, const struct raft_entry *entry,
                          const struct backup_mark *date) {
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     struct failure warning;
     if (!is_dated_later(r, date) || entry->index < r->misdated_index)
         return false;
@@ -67,8 +67,7 @@ static bool stops_before(const struct backup_replay *r, const struct raft_entry 
         "writes after revision %" PRId64
         " are omitted, but may be older than -time: they were logged without a time, and are only "
         "known to precede %s. To include them, use that time or -revision %" PRId64,
-        backup__meta_of(r)->revision, backup_print_time(time, date->point.at_ms),
-        date->point.revision);
+        backup__meta_of(r)->revision, date_print_ms(time, date->point.at_ms), date->point.revision);
     backup__warn(r->archive, warning.text);
     return true;
 }
@@ -195,12 +194,12 @@ struct backup_object *backup__choose_base(const struct backup_replay *r) {
 }
 
 static void warn_of_order(const struct backup_replay *r, const struct backup_point *earlier) {
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     struct failure warning;
     failure_print(&warning,
                   "writes after revision %" PRId64 " are left out, but may be older than -time: "
                   "the leader's clock showed %s, ",
-                  backup__meta_of(r)->revision, backup_print_time(time, r->next_ms));
+                  backup__meta_of(r)->revision, date_print_ms(time, r->next_ms));
     if (earlier->index == 0)
         failure_print(&warning, "%swhich is in the future. Use -revision", warning.text);
     else
@@ -250,10 +249,10 @@ enum status backup__replay_to_target(struct backup_replay *r) {
 
 /* The archive of an idle cluster looks like one whose uploads have stopped. */
 static void warn_of_early_end(const struct backup_replay *r) {
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     struct failure warning;
     failure_print(&warning, "the archive ends at %s, before -time: any later writes are missing",
-                  backup_print_time(time, r->reached_ms));
+                  date_print_ms(time, r->reached_ms));
     backup__warn(r->archive, warning.text);
 }
 

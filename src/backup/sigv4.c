@@ -1,13 +1,13 @@
 #include "backup/sigv4.h"
 
 #include "base/check.h"
+#include "base/date.h"
 #include "base/text.h"
 
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <sodium.h>
 #include <stdio.h>
-#include <time.h>
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define HEX_BYTES (2 * SHA256_DIGEST_LENGTH + 1)
@@ -78,9 +78,7 @@ void backup__sign(struct backup_request *request, const struct backup_credential
     struct backup_signature *s = ret_signature;
     const char *host = strstr(request->url, "://") + strlen("://");
     const char *path = host + strcspn(host, "/");
-    struct tm now;
-    CHECK(gmtime_r(&(time_t){(time_t)(now_ms / 1000)}, &now) != NULL);
-    (void)strftime(s->date, sizeof s->date, "%Y%m%dT%H%M%SZ", &now);
+    date_print_basic(s->date, now_ms);
     (void)snprintf(s->host, sizeof s->host, "%.*s", (int)(path - host), host);
     hash(request->body, s->sha256);
     add_header(request, "host", s->host);

@@ -5,12 +5,13 @@
 
 #include "backup/http.h"
 #include "backup/settings.h"
+#include "base/date.h"
 
 /* The memory of the headers' values. */
 struct backup_signature {
     char md5[25];
     char sha256[65];
-    char date[17];
+    char date[DATE_TEXT_BYTES];
     char host[BACKUP_VALUE_BYTES_MAX];
     char authorization[2 * BACKUP_VALUE_BYTES_MAX];
 };

@@ -42,12 +42,3 @@ bool backup_parse_time(const char *text, uint64_t now_ms, uint64_t *ret_at_ms) {
     *ret_at_ms = now_ms - ago_ms;
     return true;
 }
-
-const char *backup_print_time(char text[BACKUP_TIME_BYTES], uint64_t at_ms) {
-    time_t seconds = (time_t)(at_ms / 1000);
-    struct tm date = {0};
-    (void)gmtime_r(&seconds, &date); /* the year of any such moment fits an int */
-    size_t len = strftime(text, BACKUP_TIME_BYTES, "%Y-%m-%dT%H:%M:%S", &date);
-    (void)snprintf(text + len, BACKUP_TIME_BYTES - len, ".%03uZ", (unsigned)(at_ms % 1000));
-    return text;
-}

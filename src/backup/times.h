@@ -8,8 +8,4 @@
 /* RFC 3339, "now", or a duration and "ago". Moments are milliseconds since 1970, above 0. */
 bool backup_parse_time(const char *text, uint64_t now_ms, uint64_t *ret_at_ms);
 
-/* RFC 3339 in UTC, with milliseconds. Returns `text`. */
-#define BACKUP_TIME_BYTES 48
-const char *backup_print_time(char text[BACKUP_TIME_BYTES], uint64_t at_ms);
-
 #endif

@@ -1,11 +1,12 @@
 /* Responses, with the headers that keep other sites from using them. */
+#include "base/date.h"
 #include "base/text.h"
 #include "debug/http_exchange.h"
+#include "os/clock.h"
 
 #include <civetweb.h>
 
 #include <stdlib.h>
-#include <time.h>
 
 #define HEAD_BYTES_MAX ((size_t)1024)
 
@@ -22,12 +23,10 @@
 #define BARE_POLICY "Content-Security-Policy: default-src 'none'; frame-ancestors 'none'\r\n"
 
 static void put_date(struct text_writer *w) {
-    char date[64] = "";
-    time_t now = time(NULL);
-    struct tm utc = {0};
-    (void)gmtime_r(&now, &utc);
-    (void)strftime(date, sizeof date, "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &utc);
-    text_put(w, date);
+    char date[DATE_TEXT_BYTES];
+    text_put(w, "Date: ");
+    text_put(w, date_print_http(date, clock_unix_ms()));
+    text_put(w, "\r\n");
 }
 
 /* Browsers cache assets for a few seconds and then revalidate them, as the next release reuses

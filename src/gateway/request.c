@@ -1,13 +1,13 @@
 #include "gateway/request.h"
 
 #include "base/container.h"
+#include "base/date.h"
 #include "base/text.h"
 #include "gateway/routes.h"
 #include "os/clock.h"
 #include "os/logger.h"
 
 #include <stdlib.h>
-#include <time.h>
 
 /* ---- Life cycle ------------------------------------------------------------------------------ */
 
@@ -140,14 +140,10 @@ void gateway__request_on_sent(struct gateway__request *request) {
 
 static void begin_response(struct gateway__request *request, int status, const char *type) {
     struct gateway__response *response = &request->response;
-    char date[64] = "";
-    struct tm utc;
-    time_t now = time(NULL);
-    if (gmtime_r(&now, &utc) != NULL)
-        (void)strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &utc); /* it fits */
+    char date[DATE_TEXT_BYTES];
     response->status = status;
     gateway__fields_add(&response->headers, "Content-Type", type);
-    gateway__fields_add(&response->headers, "Date", date);
+    gateway__fields_add(&response->headers, "Date", date_print_http(date, clock_unix_ms()));
     gateway__fields_add(&response->headers, "X-Content-Type-Options", "nosniff");
     gateway__request_schedule(request);
 }

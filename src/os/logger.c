@@ -1,6 +1,7 @@
 #include "os/logger.h"
 
 #include "base/check.h"
+#include "base/date.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "os/log_tail.h"
@@ -124,25 +125,12 @@ static void put_field(struct text_writer *w, enum log_format format,
 
 /* ---- Lines --------------------------------------------------------------------------------- */
 
-/* RFC 3339 in UTC, to the millisecond. */
-#define TIME_BYTES_MAX 40
-
-static const char *format_time(char text[TIME_BYTES_MAX], uint64_t unix_ms) {
-    time_t seconds = (time_t)(unix_ms / 1000);
-    struct tm utc = {0};
-    (void)gmtime_r(&seconds, &utc); /* on failure the zeros show */
-    char date[32] = "";
-    strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", &utc);
-    snprintf(text, TIME_BYTES_MAX, "%s.%03uZ", date, (unsigned)(unix_ms % 1000));
-    return text;
-}
-
 size_t log_line(char line[LOG_LINE_BYTES_MAX], enum log_format format,
                 const struct log_event *event) {
     struct text_writer w = text_writer_of(line, LOG_LINE_BYTES_MAX - LINE_END_BYTES);
-    char time_text[TIME_BYTES_MAX];
+    char time_text[DATE_TEXT_BYTES];
     const struct log_field head[] = {
-        log_text("time", format_time(time_text, event->unix_ms)),
+        log_text("time", date_print_ms(time_text, event->unix_ms)),
         log_text("level", log_level_name(event->level)),
         log_text("msg", event->name),
     };

@@ -1,5 +1,6 @@
 /* Any text as a short value: a duration, a time, a key, an address, URLs or a query string. */
 #include "backup/times.h"
+#include "base/date.h"
 #include "base/ip.h"
 #include "base/timespan.h"
 #include "base/url.h"
@@ -17,10 +18,10 @@ static void read_duration(const char *text) {
 }
 
 static void read_time(const char *text) {
-    char printed[BACKUP_TIME_BYTES];
+    char printed[DATE_TEXT_BYTES];
     uint64_t ms;
     if (backup_parse_time(text, NOW_MS, &ms))
-        CHECK(ms > 0 && backup_print_time(printed, ms)[0] != '\0');
+        CHECK(ms > 0 && date_print_ms(printed, ms)[0] != '\0');
 }
 
 static void read_ip(const char *text) {

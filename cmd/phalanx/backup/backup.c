@@ -1,7 +1,7 @@
 /* backup list, verify, restore, export, history, unseal and failover. With a URL, they need no
  * server. */
 #include "backup/archive.h"
-#include "backup/times.h"
+#include "base/date.h"
 #include "base/prefix.h"
 #include "phalanx/backup/backup_status.h"
 #include "phalanx/commands.h"
@@ -59,8 +59,8 @@ static void print_lineage(FILE *out, const struct backup_archive *archive, uint6
 /* Prints the restorable spans. On stderr, after a failure, it reads no labels from the store. */
 static void print_spans(FILE *out, struct backup_archive *archive) {
     char memory[NAME_BYTES_MAX];
-    char from[BACKUP_TIME_BYTES];
-    char until[BACKUP_TIME_BYTES];
+    char from[DATE_TEXT_BYTES];
+    char until[DATE_TEXT_BYTES];
     struct backup_span span = {0};
     while (backup_next_span(archive, &span)) {
         const char *label = out == stdout ? label_of(archive, &span, memory) : "";
@@ -68,9 +68,8 @@ static void print_spans(FILE *out, struct backup_archive *archive) {
                       "restorable: cluster %016" PRIx64 ", revisions %" PRId64 " to %" PRId64
                       ", %s to %s%s%s%s\n",
                       span.cluster_id, span.from.revision, span.until.revision,
-                      backup_print_time(from, span.from.at_ms),
-                      backup_print_time(until, span.until.at_ms), *label ? ", label " : "", label,
-                      span.ends_at_gap ? ", then a gap" : "");
+                      date_print_ms(from, span.from.at_ms), date_print_ms(until, span.until.at_ms),
+                      *label ? ", label " : "", label, span.ends_at_gap ? ", then a gap" : "");
         if (!span.ends_at_gap)
             print_lineage(out, archive, span.cluster_id);
     }
@@ -80,7 +79,7 @@ static void print_spans(FILE *out, struct backup_archive *archive) {
 
 static void put_spans(struct json *json, struct backup_archive *archive) {
     char label[NAME_BYTES_MAX];
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     json_open(json, "spans", '[');
     for (struct backup_span span = {0}; backup_next_span(archive, &span);) {
         const struct node_archived cluster = backup_describe(archive, span.cluster_id);
@@ -92,8 +91,8 @@ static void put_spans(struct json *json, struct backup_archive *archive) {
         json_text(json, "label", label_of(archive, &span, label));
         json_i64(json, "from_revision", span.from.revision);
         json_i64(json, "until_revision", span.until.revision);
-        json_text(json, "from_time", backup_print_time(time, span.from.at_ms));
-        json_text(json, "until_time", backup_print_time(time, span.until.at_ms));
+        json_text(json, "from_time", date_print_ms(time, span.from.at_ms));
+        json_text(json, "until_time", date_print_ms(time, span.until.at_ms));
         json_bool(json, "ends_at_gap", span.ends_at_gap);
         json_close(json, '}');
     }
@@ -123,7 +122,7 @@ static void print_archive(const struct job *job, bool is_verified) {
  * revisions. */
 static void print_command_for_others(const struct job *job) {
     const struct cli_flags *flags = job->flags;
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     struct backup_span only = {0};
     (void)backup_next_span(job->archive, &only); /* the restore has used a span */
     printf("            phalanx backup restore");
@@ -133,7 +132,7 @@ static void print_command_for_others(const struct job *job) {
     printf(" -replace -cluster %016" PRIx64,
            flags->cluster_id != 0 ? flags->cluster_id : only.cluster_id);
     if (job->target.at_ms > 0)
-        printf(" -time %s", backup_print_time(time, job->target.at_ms));
+        printf(" -time %s", date_print_ms(time, job->target.at_ms));
     if (job->target.revision > 0)
         printf(" -revision %" PRId64, job->target.revision);
     printf("%s%s\n", flags->has_no_bump ? " -no-bump" : "",
@@ -143,8 +142,8 @@ static void print_command_for_others(const struct job *job) {
 static void print_restored(const struct job *job, const struct kv_meta *meta, int64_t bump) {
     const struct cli_flags *flags = job->flags;
     struct json json = {.w = cli_stdout()};
-    char time[BACKUP_TIME_BYTES];
-    backup_print_time(time, job->at_ms);
+    char time[DATE_TEXT_BYTES];
+    date_print_ms(time, job->at_ms);
     if (flags->is_json) {
         json_open(&json, NULL, '{');
         json_i64(&json, "revision", meta->revision);

@@ -1,7 +1,7 @@
 /* backup status: what a server knows of the cluster's backup. It does not read the backup. */
 #include "phalanx/backup/backup_status.h"
 
-#include "backup/times.h"
+#include "base/date.h"
 #include "os/clock.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/client/login.h"
@@ -100,9 +100,9 @@ enum cli_exit cli_backup_find_url(const struct cli_invocation *invocation,
 /* ---- The status ------------------------------------------------------------------------------ */
 
 static void put_time(struct json *json, const char *name, uint64_t at_ms) {
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     if (at_ms != 0)
-        json_text(json, name, backup_print_time(time, at_ms));
+        json_text(json, name, date_print_ms(time, at_ms));
     else
         json_null(json, name);
 }
@@ -122,7 +122,7 @@ static void print_json(const struct cli_backup_state *state) {
 }
 
 static void print_text(const struct cli_backup_state *state) {
-    char from[BACKUP_TIME_BYTES], until[BACKUP_TIME_BYTES], duration[TEXT_DURATION_BYTES];
+    char from[DATE_TEXT_BYTES], until[DATE_TEXT_BYTES], duration[TEXT_DURATION_BYTES];
     printf("backup      %s, at %s\n", state->problem[0] != '\0' ? "failing" : "on", state->url);
     if (state->problem[0] != '\0')
         printf("problem     %s\n", state->problem);
@@ -131,8 +131,8 @@ static void print_text(const struct cli_backup_state *state) {
     else
         puts("lag         none");
     if (state->from_ms != 0)
-        printf("restorable  %s to %s\n", backup_print_time(from, state->from_ms),
-               backup_print_time(until, state->until_ms));
+        printf("restorable  %s to %s\n", date_print_ms(from, state->from_ms),
+               date_print_ms(until, state->until_ms));
     else
         puts("restorable  nothing is known yet; `phalanx backup list` reads the backup itself");
     if (state->verified_at_ms != 0)

@@ -1,22 +1,17 @@
 #include "phalanx/backup/snapshot.h"
 
+#include "base/date.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
-#include <time.h>
 
-#define TIME_BYTES ((size_t)32)
-
-static const char *time_of(const struct store_stamp *stamp, char text[static TIME_BYTES]) {
-    time_t unix_s = (time_t)stamp->taken_at_unix_s;
-    struct tm parts;
-    bool is_known =
-        unix_s > 0 && gmtime_r(&unix_s, &parts) && strftime(text, TIME_BYTES, "%FT%TZ", &parts) > 0;
-    return is_known ? text : "not recorded";
+static const char *time_of(const struct store_stamp *stamp, char text[static DATE_TEXT_BYTES]) {
+    return stamp->taken_at_unix_s > 0 ? date_print(text, 1000 * stamp->taken_at_unix_s)
+                                      : "not recorded";
 }
 
 static void put_stamp(struct json *json, const struct store_stamp *stamp) {
-    char text[TIME_BYTES];
+    char text[DATE_TEXT_BYTES];
     if (stamp->taken_at_unix_s == 0)
         return;
     json_text(json, "taken_at", time_of(stamp, text));
@@ -25,7 +20,7 @@ static void put_stamp(struct json *json, const struct store_stamp *stamp) {
 }
 
 static void print_stamp(const struct store_stamp *stamp) {
-    char text[TIME_BYTES];
+    char text[DATE_TEXT_BYTES];
     printf("  taken     %s", time_of(stamp, text));
     if (stamp->taken_at_unix_s != 0 && !stamp->is_current)
         printf(", may be stale: it lacks at least %" PRIu64 " log entries", stamp->missing_entries);

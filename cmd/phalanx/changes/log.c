@@ -1,5 +1,5 @@
 /* log: lists who changed which keys, the newest change first. It holds one page at a time. */
-#include "backup/times.h"
+#include "base/date.h"
 #include "kv/inspect.h"
 #include "phalanx/commands.h"
 #include "phalanx/line/argument.h"
@@ -53,9 +53,9 @@ static void print_json(struct log *l, const struct kv_listed_change *change) {
 
 static bool print_text(const struct log *l, const struct kv_listed_change *change) {
     const struct cli_diff_side before = before_of(change), after = after_of(change);
-    char time[BACKUP_TIME_BYTES], client[CLI_CLIENT_BYTES];
+    char time[DATE_TEXT_BYTES], client[CLI_CLIENT_BYTES];
     printf("%" PRId64 "\t%s\t", change->revision,
-           change->origin.at_ms != 0 ? backup_print_time(time, change->origin.at_ms) : "unknown");
+           change->origin.at_ms != 0 ? date_print_ms(time, change->origin.at_ms) : "unknown");
     cli_print_escaped(stdout, bytes_of_text(cli_origin_client(&change->origin, client)));
     printf("\t%s\t", kv_change_kind_text(change->kind));
     cli_print_line_bytes(stdout, change->key, l->flags->encoding);
@@ -85,7 +85,7 @@ static enum cli_exit print_page(struct log *l) {
 static void advise_next_page(const struct log *l) {
     const struct cli_flags *flags = l->flags;
     bool is_within = l->page.next.revision == l->last_revision;
-    char time[BACKUP_TIME_BYTES], *command = NULL;
+    char time[DATE_TEXT_BYTES], *command = NULL;
     size_t len = 0;
     FILE *out = open_memstream(&command, &len);
     CHECK(out != NULL);
@@ -96,7 +96,7 @@ static void advise_next_page(const struct log *l) {
     (void)fprintf(out, " -rev %" PRId64 " -limit %" PRIu64, l->page.next.revision,
                   l->limit + (is_within ? l->last_revision_count : 0));
     if (flags->since_at_ms != 0)
-        (void)fprintf(out, " -since %s", backup_print_time(time, flags->since_at_ms));
+        (void)fprintf(out, " -since %s", date_print_ms(time, flags->since_at_ms));
     (void)fputs(flags->wants_diff ? " -diff" : "", out);
     cli_print_connection_flags(out, flags);
     CHECK(fclose(out) == 0);

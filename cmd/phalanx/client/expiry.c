@@ -1,12 +1,11 @@
 #include "phalanx/client/expiry.h"
 
+#include "base/date.h"
 #include "os/clock.h"
 #include "os/worker.h"
 #include "phalanx/output/output.h"
 #include "pki/pem.h"
 #include "rpc/client/client.h"
-
-#include <time.h>
 
 #define DAY_S ((uint64_t)24 * 60 * 60)
 #define CHECK_MS 1000
@@ -27,10 +26,8 @@ static void read_certificate(void) {
 }
 
 static void warn(uint64_t expires_at_s, uint64_t now_s) {
-    char when[32] = "";
-    struct tm parts;
-    if (gmtime_r(&(time_t){(time_t)expires_at_s}, &parts) != NULL)
-        (void)strftime(when, sizeof when, "%F %T UTC", &parts); /* it fits */
+    char when[DATE_TEXT_BYTES];
+    date_print(when, 1000 * expires_at_s);
     cli_error("warning: the client certificate %s %s at %s; renew it (see `phalanx help %s`)",
               pem_shown(followed.path), now_s < expires_at_s ? "expires" : "has expired", when,
               followed.certificate.is_temporary ? "invite" : "cert");

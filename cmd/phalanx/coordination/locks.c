@@ -1,7 +1,7 @@
 /* locks: who holds each lock or leads each election, and who waits. */
 #include "phalanx/coordination/locks.h"
 
-#include "backup/times.h"
+#include "base/date.h"
 #include "os/clock.h"
 #include "phalanx/client/batch.h"
 #include "phalanx/commands.h"
@@ -31,11 +31,11 @@ static const char *doubt_about(const struct kv_lock *lock) {
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
 static void put_time(struct json *json, const char *name, uint64_t at_ms) {
-    char text[BACKUP_TIME_BYTES];
+    char text[DATE_TEXT_BYTES];
     if (at_ms == 0)
         json_null(json, name);
     else
-        json_text(json, name, backup_print_time(text, at_ms));
+        json_text(json, name, date_print_ms(text, at_ms));
 }
 
 static void put_contender(struct json *json, const char *name, const struct kv_contender *contender,
@@ -89,13 +89,13 @@ static void print_field(FILE *out, const char *label, struct bytes bytes,
 }
 
 static void print_since(FILE *out, uint64_t at_ms, bool is_earlier) {
-    char time[BACKUP_TIME_BYTES], age[TEXT_DURATION_BYTES];
+    char time[DATE_TEXT_BYTES], age[TEXT_DURATION_BYTES];
     uint64_t now_ms = clock_unix_ms();
     if (at_ms == 0)
         (void)fputs(", since an unknown time", out);
     else
         (void)fprintf(out, ", since %s%s (%s%s)", is_earlier ? "before " : "",
-                      backup_print_time(time, at_ms), is_earlier ? "over " : "",
+                      date_print_ms(time, at_ms), is_earlier ? "over " : "",
                       text_print_duration(age, now_ms - least(at_ms, now_ms)));
 }
 
@@ -113,7 +113,7 @@ static void print_lease(FILE *out, const struct kv_lease_ttl *lease) {
 static void print_contender(FILE *out, const struct kv_lock *lock, size_t index,
                             enum cli_encoding encoding) {
     const struct kv_contender *contender = &lock->queue[index];
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     cli_print_line_bytes(out, contender->key, encoding);
     print_field(out, ", value ", contender->value, encoding);
     print_field(out, ", user ", contender->author.user, CLI_RAW);
@@ -121,7 +121,7 @@ static void print_contender(FILE *out, const struct kv_lock *lock, size_t index,
     print_since(out, index == 0 ? lock->held_at_ms : contender->author.at_ms,
                 index == 0 && lock->is_held_longer);
     if (index == 0 && lock->is_held_longer && contender->author.at_ms != 0)
-        (void)fprintf(out, ", queued at %s", backup_print_time(time, contender->author.at_ms));
+        (void)fprintf(out, ", queued at %s", date_print_ms(time, contender->author.at_ms));
     print_lease(out, &contender->lease);
 }
 

@@ -1,4 +1,5 @@
 /* clients: the load of each user and address, added up over all members. */
+#include "base/date.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
@@ -6,7 +7,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <time.h>
 
 /* Unless -timeout is given, an unreachable member holds up the others for this long. */
 #define ASK_MS 2000
@@ -180,17 +180,12 @@ static void print_json_client(struct json *json, const struct survey *s,
     json_close(json, '}');
 }
 
-#define EXPIRY_BYTES 32
-
-static const char *print_expiry(char text[static EXPIRY_BYTES], uint64_t at_s) {
-    struct tm parts;
-    bool has_date = at_s < PKI_NEVER && gmtime_r(&(time_t){(time_t)at_s}, &parts) != NULL &&
-                    strftime(text, EXPIRY_BYTES, "%FT%TZ", &parts) > 0;
-    return has_date ? text : "never";
+static const char *print_expiry(char text[static DATE_TEXT_BYTES], uint64_t at_s) {
+    return at_s < PKI_NEVER ? date_print(text, 1000 * at_s) : "never";
 }
 
 static void print_json_certificates(struct json *json, const struct survey *s) {
-    char expiry[EXPIRY_BYTES];
+    char expiry[DATE_TEXT_BYTES];
     json_open(json, "certificates", '[');
     for (size_t i = 0; i < s->certificate_count; i++) {
         const struct node_certificate *certificate = &s->certificates[i].certificate;
@@ -270,7 +265,7 @@ static void print_text(const struct survey *s) {
 
 static void print_certificates(const struct survey *s) {
     static const char format[] = "%-20s  %-15s  %11s  ";
-    char expiry[EXPIRY_BYTES], connections[24];
+    char expiry[DATE_TEXT_BYTES], connections[24];
     printf("\nCertificates that are in use, or were in the last %d minutes:\n",
            NODE_LOAD_WINDOW_MS / 60000);
     printf(format, "EXPIRES", "ADDRESS", "CONNECTIONS");

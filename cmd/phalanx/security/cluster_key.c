@@ -1,4 +1,5 @@
 /* keygen and cert, which need no server. */
+#include "base/date.h"
 #include "os/file_attributes.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
@@ -12,7 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 enum cli_exit cli_run_keygen(const struct cli_invocation *invocation) {
@@ -110,11 +110,9 @@ static bool write_files(struct file *files, const char *directory) {
 }
 
 static void print_files(const struct file *files, uint64_t expires_at_s, bool is_json) {
-    char expires[32];
-    struct tm parts;
+    char expires[DATE_TEXT_BYTES];
     struct json json = {.w = cli_stdout()};
-    CHECK(gmtime_r(&(time_t){(time_t)expires_at_s}, &parts) != NULL);
-    CHECK(strftime(expires, sizeof expires, "%FT%TZ", &parts) > 0);
+    date_print(expires, 1000 * expires_at_s);
     if (!is_json) {
         printf("wrote %s, %s and %s; the certificate expires at %s\n", files[0].path, files[1].path,
                files[2].path, expires);

@@ -1,5 +1,5 @@
 /* cert revoke, revocations. */
-#include "backup/times.h"
+#include "base/date.h"
 #include "os/clock.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/client/probe.h"
@@ -25,11 +25,11 @@ static void attempt_list(void *list, struct rpc_client *client, uint64_t timeout
 }
 
 static void print_revocation(const struct revocation *revocation, bool is_json) {
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     bool is_one = revocation->serial.len > 0;
     const struct bytes which =
         is_one ? revocation->serial
-               : bytes_of_text(backup_print_time(time, revocation->issued_until_ms));
+               : bytes_of_text(date_print_ms(time, revocation->issued_until_ms));
     if (is_json) {
         struct json json = cli_json_begin();
         cli_json_bytes(&json, "user", revocation->user, CLI_RAW);

@@ -1,5 +1,5 @@
 /* whoami: as whom the cluster treats this command line, and what that user may do. */
-#include "backup/times.h"
+#include "base/date.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
@@ -48,13 +48,13 @@ static bool may_do_all(const struct whoami *w) {
 }
 
 static void print_json(const struct whoami *w) {
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     struct json json = cli_json_begin();
     json_text(&json, "address", w->flags->addresses);
     json_bool(&json, "auth_enabled", w->caller.has_auth);
     cli_json_bytes(&json, "user", bytes_of_text(user_of(w)), CLI_RAW);
     if (expires_at_s(w) != 0)
-        json_text(&json, "expires_at", backup_print_time(time, 1000 * expires_at_s(w)));
+        json_text(&json, "expires_at", date_print_ms(time, 1000 * expires_at_s(w)));
     else
         json_null(&json, "expires_at");
     json_open(&json, "roles", '[');
@@ -84,14 +84,14 @@ static void print_permissions(const struct whoami *w) {
 }
 
 static void print_text(const struct whoami *w) {
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     printf("%-10s ", "address");
     cli_print_escaped(stdout, bytes_of_text(w->flags->addresses));
     printf("\n%-10s ", "user");
     cli_print_escaped(stdout, bytes_of_text(*user_of(w) ? user_of(w) : "none"));
     printf("%s\n", w->caller.has_auth ? "" : " (authentication is not enabled)");
     printf("%-10s %s\n", "expires",
-           expires_at_s(w) != 0 ? backup_print_time(time, 1000 * expires_at_s(w)) : "never");
+           expires_at_s(w) != 0 ? date_print_ms(time, 1000 * expires_at_s(w)) : "never");
     print_permissions(w);
 }
 

@@ -1,5 +1,6 @@
 #include "rpc/transport/tls_verify.h"
 
+#include "base/date.h"
 #include "node/revocations.h"
 #include "pki/describe.h"
 #include "rpc/transport/tls_context.h"
@@ -50,8 +51,7 @@ static const char *print_name(const X509_NAME *name, char text[static NAME_SHOWN
 }
 
 void rpc__tls_describe(const char *pem, char ret_text[static RPC__REASON_BYTES_MAX]) {
-    char subject[NAME_SHOWN_BYTES], issuer[NAME_SHOWN_BYTES], date[32] = "";
-    struct tm end;
+    char subject[NAME_SHOWN_BYTES], issuer[NAME_SHOWN_BYTES], date[DATE_TEXT_BYTES];
     STACK_OF(X509) *chain = rpc__tls_parse_certificates(pem);
     ret_text[0] = '\0';
     if (chain == NULL)
@@ -59,8 +59,7 @@ void rpc__tls_describe(const char *pem, char ret_text[static RPC__REASON_BYTES_M
     X509 *leaf = sk_X509_value(chain, 0);
     BIGNUM *number = ASN1_INTEGER_to_BN(X509_get0_serialNumber(leaf), NULL);
     char *serial = number != NULL ? BN_bn2hex(number) : NULL;
-    if (ASN1_TIME_to_tm(X509_get0_notAfter(leaf), &end) == 1)
-        (void)strftime(date, sizeof date, "%F", &end); /* it fits */
+    date_print(date, 1000 * pki_expires_at_s(leaf));
     snprintf(ret_text, RPC__REASON_BYTES_MAX, "subject %s, issuer %s, serial %.40s, expires %.10s",
              print_name(X509_get_subject_name(leaf), subject),
              print_name(X509_get_issuer_name(leaf), issuer), serial != NULL ? serial : "", date);

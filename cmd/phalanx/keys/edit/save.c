@@ -1,7 +1,7 @@
 #include "phalanx/keys/edit/save.h"
 
-#include "backup/times.h"
 #include "base/container.h"
+#include "base/date.h"
 #include "phalanx/shared/folder/commit.h"
 #include "phalanx/shared/past/past.h"
 
@@ -16,7 +16,7 @@ struct changes {
 };
 
 static void describe(const struct cli_change *change, struct failure *ret_text) {
-    char time[BACKUP_TIME_BYTES], client[256] = "";
+    char time[DATE_TEXT_BYTES], client[256] = "";
     struct text_writer w = text_writer_of(client, sizeof client - 1);
     (void)text_put_escaped(&w, bytes_of_text(change->client), sizeof client - 1); /* may be cut */
     const struct kv_event *event = change->event;
@@ -30,7 +30,7 @@ static void describe(const struct cli_change *change, struct failure *ret_text) 
         failure_print(ret_text, "the key was %s meanwhile by %s", verb, client);
     failure_print(ret_text, "%s (revision %" PRId64 "%s%s)", ret_text->text, change->revision,
                   change->at_ms != 0 ? ", " : "",
-                  change->at_ms != 0 ? backup_print_time(time, change->at_ms) : "");
+                  change->at_ms != 0 ? date_print_ms(time, change->at_ms) : "");
 }
 
 static bool note(struct cli_past *past, const struct cli_change *change) {

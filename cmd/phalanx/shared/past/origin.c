@@ -1,6 +1,6 @@
 #include "phalanx/shared/past/origin.h"
 
-#include "backup/times.h"
+#include "base/date.h"
 #include "os/clock.h"
 #include "phalanx/output/output.h"
 
@@ -58,13 +58,13 @@ const char *cli_origin_client(const struct kv_origin *origin,
 }
 
 void cli_origin_print(FILE *out, const struct kv_origin *origin) {
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     char address[IP_TEXT_BYTES];
     if (origin->at_ms == 0) {
         (void)fputs("unknown\tunknown\tunknown\tunknown", out);
         return;
     }
-    (void)fprintf(out, "%s\t", backup_print_time(time, origin->at_ms));
+    (void)fprintf(out, "%s\t", date_print_ms(time, origin->at_ms));
     cli_print_escaped(out, origin->user.len > 0 ? origin->user : bytes_of_text("-"));
     (void)fprintf(out, "\t%s\t%s",
                   origin->address.len > 0 ? ip_text(&origin->address, address) : "-",
@@ -72,14 +72,14 @@ void cli_origin_print(FILE *out, const struct kv_origin *origin) {
 }
 
 void cli_origin_json(struct json *json, const struct kv_origin *origin) {
-    char time[BACKUP_TIME_BYTES];
+    char time[DATE_TEXT_BYTES];
     char address[IP_TEXT_BYTES];
     if (origin->at_ms == 0) {
         json_null(json, "origin");
         return;
     }
     json_open(json, "origin", '{');
-    json_text(json, "time", backup_print_time(time, origin->at_ms));
+    json_text(json, "time", date_print_ms(time, origin->at_ms));
     cli_json_bytes(json, "user", origin->user, CLI_RAW);
     json_text(json, "address", ip_text(&origin->address, address));
     json_text(json, "cause", kv_cause_text(origin->cause));
@@ -130,11 +130,11 @@ bool cli_reads_past(const struct cli_flags *flags) {
 }
 
 static void explain_missing(const char *command, const char *time, const struct kv_moment *moment) {
-    char next[BACKUP_TIME_BYTES];
+    char next[DATE_TEXT_BYTES];
     char advice[128] = "";
     if (moment->revision != 0)
         (void)snprintf(advice, sizeof advice, "; the next known time is %s, of revision %" PRId64,
-                       backup_print_time(next, moment->at_ms), moment->revision);
+                       date_print_ms(next, moment->at_ms), moment->revision);
     if (moment->kind == KV_MOMENT_COMPACTED)
         cli_error("%s: the history at %s was compacted%s: use a later time or -rev, or a backup",
                   command, time, advice);
@@ -146,8 +146,8 @@ static void explain_missing(const char *command, const char *time, const struct 
 
 /* Returns false, and prints the reason to stderr, if the time selects no single revision. */
 static bool check_moment(const char *command, uint64_t at_ms, const struct kv_moment *moment) {
-    char time[BACKUP_TIME_BYTES];
-    backup_print_time(time, at_ms);
+    char time[DATE_TEXT_BYTES];
+    date_print_ms(time, at_ms);
     if (moment->kind == KV_MOMENT_AMBIGUOUS)
         cli_error("%s: %s is ambiguous, because the leader's clock stepped back: choose one of the "
                   "revisions %" PRId64 " to %" PRId64 " with -rev",
