@@ -1,13 +1,13 @@
 #include "server/tcp_proxy.h"
 
 #include "base/address.h"
+#include "base/variable.h"
 #include "os/exit_status.h"
 #include "os/logger.h"
 #include "os/perimeter.h"
 #include "os/process.h"
 #include "os/signals.h"
 #include "os/thread.h"
-#include "server/settings/tidy.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -195,7 +195,7 @@ static bool read_networks(struct networks *ret_networks) {
     const char *variable = getenv("TRUSTED_NETWORKS");
     char *text = strdup(variable ? variable : "");
     CHECK(text != NULL);
-    settings__tidy(text, false);
+    variable_tidy(text, false);
     bool is_valid = networks_parse(text[0] != '\0' ? text : "all", ret_networks);
     free(text);
     return is_valid;

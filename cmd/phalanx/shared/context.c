@@ -1,7 +1,7 @@
 #include "phalanx/shared/context.h"
 
+#include "base/variable.h"
 #include "os/text_file.h"
-#include "phalanx/line/variable_file.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/context_file.h"
 #include "phalanx/shared/host.h"
@@ -17,29 +17,22 @@ static bool is_applied;
 static char applied_path[PATH_MAX];
 static const char *applied_user; /* NULL: the user is not from a context */
 
-static const char *without_spaces_at_commas(char *list) {
-    char *to = list;
-    for (const char *from = list; *from != '\0'; from++)
-        if (*from != ' ' || !(from[strspn(from, " ")] == ',' || (to > list && to[-1] == ',')))
-            *to++ = *from;
-    *to = '\0';
-    return list;
-}
-
 /* A password or a file's name may end in a space, and `context save` writes it without quotes. */
 static const char *read_value(size_t index, char *text) {
-    if (index == CONTEXT_ADDR)
-        return without_spaces_at_commas(cli_variable_unquote(text));
+    if (index == CONTEXT_ADDR) {
+        variable_tidy(text, false);
+        return text;
+    }
     text += strspn(text, " \t");
     bool is_literal = index == CONTEXT_USER
                           ? strchr(text, ':') && !strchr("\"'", text[0])
                           : index >= CONTEXT_FIRST_PATH && access(text, F_OK) == 0;
-    return is_literal ? text : cli_variable_unquote(text);
+    return is_literal ? text : variable_unquote(text);
 }
 
 static bool take_line(char *line) {
     char *text = NULL;
-    const char *name = cli_variable_split(line, &text);
+    const char *name = variable_split_line(line, &text);
     if (name == NULL || name[0] == '\0')
         return name != NULL;
     for (size_t i = 0; i < CONTEXT_COUNT; i++)
@@ -75,7 +68,7 @@ static char *find_user(FILE *file) {
     char *line = NULL, *user = NULL;
     for (size_t capacity = 0; getline(&line, &capacity, file) >= 0;) {
         char *text = NULL;
-        const char *name = cli_variable_split(line, &text);
+        const char *name = variable_split_line(line, &text);
         if (name == NULL || strcmp(name, cli_context_variables[CONTEXT_USER]) != 0)
             continue;
         free(user);

@@ -1,9 +1,9 @@
 #include "phalanx/shared/host.h"
 
 #include "base/address.h"
+#include "base/variable.h"
 #include "os/text_file.h"
 #include "phalanx/client/tls.h"
-#include "phalanx/line/variable_file.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -28,13 +28,13 @@ static bool starts_with(const char *text, const char *prefix) {
 /* Like systemd, this skips a line that is no assignment. */
 static void take_line(char *line) {
     char *value = NULL;
-    const char *name = cli_variable_split(line, &value);
+    const char *name = variable_split_line(line, &value);
     if (name == NULL || name[0] == '\0')
         return;
     char **entries = (char **)reallocarray((void *)host.entries, host.count + 1, sizeof *entries);
     CHECK(entries != NULL);
     host.entries = entries;
-    CHECK(asprintf(&entries[host.count++], "%s=%s", name, cli_variable_unquote(value)) > 0);
+    CHECK(asprintf(&entries[host.count++], "%s=%s", name, variable_unquote(value)) > 0);
 }
 
 static void read_once(void) {

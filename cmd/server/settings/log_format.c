@@ -1,7 +1,7 @@
 #include "server/settings/log_format.h"
 
+#include "base/variable.h"
 #include "server/settings/table.h"
-#include "server/settings/tidy.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -25,6 +25,6 @@ enum log_format settings__log_format(const struct settings_source *source) {
     if (!given)
         given = source->variable(source->context, settings__table[SETTING_LOG_FORMAT].name);
     snprintf(text, sizeof text, "%s", given ? given : "");
-    settings__tidy(text, false);
+    variable_tidy(text, false);
     return strcasecmp(text, "json") == 0 ? LOG_FORMAT_JSON : LOG_FORMAT_LOGFMT;
 }

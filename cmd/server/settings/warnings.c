@@ -1,9 +1,9 @@
 #include "server/settings/warnings.h"
 
+#include "base/variable.h"
 #include "os/key_file.h"
 #include "pki/pem.h"
 #include "server/settings/table.h"
-#include "server/settings/tidy.h"
 
 #include <ctype.h>
 
@@ -159,7 +159,7 @@ void settings__warn_of_near_misses(const struct settings_source *source, const s
                                    char *const *environment, FILE *out) {
     for (; *environment; environment++) {
         struct bytes name;
-        const char *value = settings__split_variable(*environment, &name);
+        const char *value = variable_split(*environment, &name);
         if (!value || value[0] == '\0' || is_of_another(name, s))
             continue;
         enum setting_id id = find_meant(name);

@@ -1,7 +1,6 @@
 /* Collects the values of etcd's flags. A flag wins over its variable, and a file over both. */
+#include "base/variable.h"
 #include "server/settings/etcd/internal.h"
-
-#include "server/settings/tidy.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -91,7 +90,7 @@ void etcd__take(struct etcd__options *o, const char *name, const char *value, si
     }
     char *copy = etcd__copy(o, value);
     bool is_path = flag->setting != SETTING_COUNT && settings__table[flag->setting].is_path;
-    settings__tidy(copy, is_path);
+    variable_tidy(copy, is_path);
     o->values[flag - etcd__flags] = copy[0] != '\0' ? copy : NULL;
     o->lines[flag - etcd__flags] = line;
 }
@@ -110,7 +109,7 @@ static void read_variable(struct etcd__options *o, const char *variable) {
     char name[ETCD__NAME_BYTES_MAX];
     struct bytes whole;
     size_t skipped = strlen(VARIABLE_PREFIX);
-    const char *value = settings__split_variable(variable, &whole);
+    const char *value = variable_split(variable, &whole);
     if (!value || value[0] == '\0' || whole.len < skipped ||
         memcmp(whole.data, VARIABLE_PREFIX, skipped) != 0)
         return;
