@@ -3,13 +3,17 @@
  * the returns of the others, so that a failover loses no count. */
 #include "base/excess.h"
 #include "findings/internal.h"
-#include "findings/limits.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #define WINDOW_MS ((uint64_t)60 * 60 * 1000)
-#define STEADY_MS ((uint64_t)LIMIT_STEADY_MINUTES * 60 * 1000)
+
+/* A member has stopped flapping once it has run and stayed connected for this long. */
+#define STEADY_MS ((uint64_t)10 * 60 * 1000)
+
+/* Restarts or absences within the window. A rolling restart causes one, and a key rotation three. */
+#define INTERRUPTIONS_MAX 9
 
 /* Within the window. No procedure causes crashes, so fewer of them are tolerated. */
 #define CRASHES_MAX 4
@@ -17,7 +21,7 @@
 /* The start of a process is computed from its reported uptime, and so is this inexact. */
 #define START_ERROR_MS 2000
 
-_Static_assert(LIMIT_INTERRUPTIONS < NODE_RESTARTS_MAX && NODE_RESTARTS_MAX <= FINDINGS_RETURNS_MAX,
+_Static_assert(INTERRUPTIONS_MAX < NODE_RESTARTS_MAX && NODE_RESTARTS_MAX <= FINDINGS_RETURNS_MAX,
                "enough is remembered to exceed the limit");
 
 /* ---- This node's restarts -------------------------------------------------------------------- */
@@ -34,7 +38,7 @@ static bool find_restarts(struct findings_look *look, const struct node_member *
         crashes += is_recent && restart->is_after_crash;
     }
     bool is_crashing = crashes > CRASHES_MAX;
-    if (self->digest.uptime_ms >= STEADY_MS || (!is_crashing && count <= LIMIT_INTERRUPTIONS))
+    if (self->digest.uptime_ms >= STEADY_MS || (!is_crashing && count <= INTERRUPTIONS_MAX))
         return false;
     findings__find(look, self, count, "%s %s %s%zu times within an hour", self->name,
                    is_crashing ? "crashed" : "restarted",
@@ -130,7 +134,7 @@ void findings__flapping(struct findings_look *look) {
         if (member->is_self && find_restarts(look, member))
             continue;
         size_t count = count_returns(presence, look->view->now_ms);
-        if (count > LIMIT_INTERRUPTIONS)
+        if (count > INTERRUPTIONS_MAX)
             find_absences(look, member, count);
     }
 }

@@ -50,13 +50,6 @@
  * whose deadlines are too short. */
 #define LIMIT_REFUSED_PER_MILLE 1
 
-/* Restarts or absences of a member within an hour. A rolling restart causes one, and a key rotation
- * three. */
-#define LIMIT_INTERRUPTIONS 9
-
-/* A member has stopped flapping once it has run and stayed connected for this long. */
-#define LIMIT_STEADY_MINUTES 10
-
 /* The age of the oldest write that is not in the backup. */
 #define LIMIT_BACKUP_LAG_S 10
 

@@ -10,11 +10,10 @@
 #include "base/status.h"
 
 enum server_exit {
-    SERVER_EXIT_STOPPED = 0,  /* it was asked to stop */
-    SERVER_EXIT_PASSING = 1,  /* a port is taken, a disk fails or is full, memory is short */
-    SERVER_EXIT_SETTINGS = 2, /* final: a setting or a flag cannot be right */
-    SERVER_EXIT_REMOVED =
-        10, /* removed from its cluster; docs/reference/cluster.md: how to return */
+    SERVER_EXIT_STOPPED = 0,      /* it was asked to stop */
+    SERVER_EXIT_PASSING = 1,      /* a port is taken, a disk fails or is full, memory is short */
+    SERVER_EXIT_SETTINGS = 2,     /* final: a setting or a flag cannot be right */
+    SERVER_EXIT_REMOVED = 10,     /* removed from its cluster; it can be added again */
     SERVER_EXIT_ROLLED_BACK = 11, /* final: the data directory is an older copy */
     SERVER_EXIT_DAMAGED = 12,     /* final: the data directory is damaged beyond what others mend */
     SERVER_EXIT_OTHER_NAME = 13,  /* final: the data directory belongs to another NODE_ID */
