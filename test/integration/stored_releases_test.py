@@ -50,10 +50,10 @@ def restore(server, *arguments):
 
 
 @test
-def every_earlier_release_is_recorded(_story):
-    _, *earlier = re.findall(r"^## (\d+\.\d+\.0)$", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
-    missing = set(earlier) - set(releases.names())
-    expect(earlier and not missing, "run stored/record.py with the programs of", missing)
+def the_previous_release_is_recorded(_story):
+    previous = re.search(r'PEERS_VERSION_MIN "(.+)"', (ROOT / "src/peers/internal.h").read_text())[1]
+    expect(releases.version_of(previous) in map(releases.version_of, releases.names()),
+           "run stored/record.py with the programs of", previous)
 
 
 @test
