@@ -29,6 +29,7 @@ EXEMPT = CONFIG / "exempt.txt"
 GO_EXAMPLE = Path("docs/examples/go")
 EXAMPLE_PROTO = "phalanx/v1/kv.proto"
 FOLDERS = [".ci", "cmake", "cmd", "deploy", "docs", "proto", "scripts", "src", "test", "third_party"]
+LIBRARIES = ["jsdiff", "node_modules"]  # folders with the code of others
 
 Command = list[str | Path]
 
@@ -47,7 +48,7 @@ def new_files() -> list[str]:
     files = []
     for top in FOLDERS:
         for folder, folders, names in os.walk(top):
-            folders[:] = [name for name in folders if not name.startswith(".") and name != "node_modules"]
+            folders[:] = [name for name in folders if not name.startswith(".") and name not in LIBRARIES]
             files += [f"{folder}/{name}" for name in names]
     return sorted(file for file in files if file not in exempt and Path(file).is_file())
 

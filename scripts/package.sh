@@ -45,7 +45,7 @@ install_files() {
 write_papers() {
     {
         cat "$doc/LICENSE"
-        for name in third_party/uplot third_party/.build/{civetweb,upb,upb/third_party/utf8_range}; do
+        for name in third_party/{uplot,jsdiff} third_party/.build/{civetweb,upb,upb/third_party/utf8_range}; do
             printf '\n---- %s, a part of the programs ----\n\n' "$(basename "$name")"
             cat "$name"/LICENSE*
         done

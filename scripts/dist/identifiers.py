@@ -8,6 +8,7 @@ import sys
 PRODUCTS = {
     "c-ares": ["c-ares:c-ares", "c-ares_project:c-ares"],
     "civetweb": ["civetweb_project:civetweb"],
+    "diff": [],  # jsdiff; scanners match its npm package URL
     "glibc": ["gnu:glibc"],
     "isa-l": [],
     "json-c": ["json-c:json-c", "json-c_project:json-c"],

@@ -86,6 +86,7 @@ def add_other_components(licenses: Path) -> list[dict[str, object]]:
         ("utf8_range", fetched["grpc"], "MIT", FETCHED / "upb/third_party/utf8_range/LICENSE"),
         ("civetweb", fetched["civetweb"], "MIT", FETCHED / "civetweb/LICENSE.md"),
         ("uplot", ("1.6.32", ""), "MIT", ROOT / "third_party/uplot/LICENSE"),
+        ("diff", ("10.0.1", ""), "BSD-3-Clause", ROOT / "third_party/jsdiff/LICENSE"),
         ("libbsd", fetched["libbsd"], "BSD-3-Clause", FETCHED / "libbsd/COPYING"),
         ("llhttp", fetched["llhttp"], "MIT", FETCHED / "llhttp/LICENSE-MIT"),
         ("wslay", fetched["wslay"], "MIT", FETCHED / "wslay/COPYING"),
@@ -94,7 +95,7 @@ def add_other_components(licenses: Path) -> list[dict[str, object]]:
     for name, (version, sha256), license_name, text in sources:
         (licenses / name).mkdir()
         shutil.copy(text, licenses / name)
-        purl = f"pkg:{'npm' if name == 'uplot' else 'generic'}/{name}@{version}"
+        purl = f"pkg:{'npm' if name in ('uplot', 'diff') else 'generic'}/{name}@{version}"
         components.append(component(name, version, license_name, sha256) | cpe_fields(name, version) | {"purl": purl})
     return components
 
