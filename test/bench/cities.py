@@ -24,7 +24,7 @@ CITIES = {"lhr": "London", "fra": "Frankfurt", "ord": "Chicago", "jnb": "Johanne
 LEADER = "lhr"
 REQUESTS = 11
 
-RATIO_GOALS = (1.01, 1.0, 0.59, 0.52, 0.57)  # the highest latency of a get without a rule, relative to etcd's
+GET_RATIO_GOAL = 1.04  # of a get without a rule to its lower bound
 
 etcd_gets_ms = []
 
@@ -56,6 +56,11 @@ def latencies_ms(mesh, op, key):
         return list(pool.map(take, CITIES))
 
 
+def get_bound_ms(asker):
+    trips_ms = {region: 0 if region == LEADER else round_trip(region, LEADER) for region in CITIES}
+    return trips_ms[asker] + sorted({**trips_ms, asker: 0}.values())[len(CITIES) // 2]
+
+
 @test
 def etcd(story):
     if shutil.which("etcd"):
@@ -83,14 +88,16 @@ def cities(story):
               *(ms + quorum_trip(LEADER) for ms in to_leader))
     gets_ms = latencies_ms(mesh, "get", "key")
     table.add("linearizable get", *map(amount, gets_ms))
+    get_bounds_ms = [get_bound_ms(region) for region in CITIES]
+    table.add("lower bound: the same, with the city counted toward the quorum", *get_bounds_ms)
     if etcd_gets_ms:
         table.add("linearizable get, etcd", *map(amount, etcd_gets_ms))
     puts_ms = latencies_ms(mesh, "put", "everywhere/key")
     table.add("linearizable get, `everywhere`", *map(amount, latencies_ms(mesh, "get", "everywhere/key")))
     table.add("put, `everywhere`", *map(amount, puts_ms))
     table.publish()
-    for city, own_ms, etcd_ms, goal in zip(CITIES.values(), gets_ms, etcd_gets_ms, RATIO_GOALS, strict=False):
-        print(f"bench: cities: a get in {city} takes {own_ms / etcd_ms:.2f} of etcd's time (goal: at most {goal})")
+    ratio = max(ms / bound_ms for ms, bound_ms in zip(gets_ms, get_bounds_ms, strict=True))
+    print(f"bench: cities: a get takes at most {ratio:.2f} of its lower bound (goal: {GET_RATIO_GOAL})", flush=True)
 
 
 if __name__ == "__main__":
