@@ -103,7 +103,7 @@ bool replica__gate_opens(struct replica *r) {
     bool is_shown = gate->shown_until_ms != 0 && r->now_ms >= gate->shown_until_ms;
     bool is_unsure = !gate->is_current && !r->is_stopping;
     if ((!is_open(r) || is_shown || is_unsure) && gate->token == 0 &&
-        replica__ask_for_index(r, false)) {
+        replica__ask_for_index(r, RAFT_CONFIRM_PROMPTLY)) {
         gate->token = r->read_token;
         gate->covers_shown = is_shown;
         gate->covers_gap = true;

@@ -408,6 +408,29 @@ static void the_leader_uses_its_lease_only_under_a_rule(void **state) {
     world_free(w);
 }
 
+static uint64_t round_after(struct world *w, const struct kv_request *request) {
+    w->now_ms += 5;
+    assert_false(answers(w, request));
+    return world_sent(w, RAFT_HEARTBEAT, 8)->heartbeat.round;
+}
+
+static void a_keepalive_waits_for_the_open_round_and_a_get_does_not(void **state) {
+    (void)state;
+    const struct kv_request renew = {.operation = KV_LEASE_RENEW, .lease = 5};
+    struct world *w = world_with_peers(3);
+    world_lead(w);
+    world_agree(w, 0);
+    uint64_t round = round_after(w, &renew);
+    assert_int_equal(round_after(w, &renew), round);
+    (void)world_ask(w, &renew, 5000); /* in the same run as the get */
+    const struct kv_request get = {.operation = KV_GET, .key = bytes_of_text("a")};
+    assert_int_equal(round_after(w, &get), round + 1);
+    world_agree(w, 0);
+    for (size_t i = 0; i < w->client_count; i++)
+        assert_true(w->clients[i].is_answered);
+    world_free(w);
+}
+
 static void the_first_two_rules_at_once_both_count(void **state) {
     (void)state;
     uint8_t values[2][READ_RULE_BYTES_MAX];
@@ -467,6 +490,7 @@ int main(void) {
         cmocka_unit_test(uses_no_lease_for_keys_without_a_rule),
         cmocka_unit_test(one_read_without_a_rule_makes_the_shared_request_need_a_quorum),
         cmocka_unit_test(the_leader_uses_its_lease_only_under_a_rule),
+        cmocka_unit_test(a_keepalive_waits_for_the_open_round_and_a_get_does_not),
         cmocka_unit_test(the_first_two_rules_at_once_both_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
