@@ -85,7 +85,7 @@ def main():
     keys = number("BENCH_KEYS", 100000)
     parts = os.environ.get("BENCH_PARTS", "ratios etcd go-client cores bulk consensus throughput footprint cluster "
                                           "backup large neighbors grpc-io pipeline value-cost distant across-members "
-                                          "cli commands fleet").split()
+                                          "cli commands fleet cities").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)

@@ -6,7 +6,7 @@
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
 #   BENCH_LEASE_KEYS=1500000         of the lease that is revoked
 #   BENCH_PARTS="ratios etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors
-#                grpc-io pipeline value-cost distant across-members cli commands fleet kubernetes"
+#                grpc-io pipeline value-cost distant across-members cli commands fleet cities kubernetes"
 #                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
@@ -30,9 +30,9 @@
 #   revocation   only the last of those
 #   steady-writes   disk writes per put at BENCH_RATES="10 100 1000" puts/s, with compaction running, beside etcd.
 #                Needs root and 20 minutes. Only when asked for
-#   fleet        five emulated regions: the leader's CPU time under 100 idle mirrors and 50 services, relative to
-#                the previous release; needs root
-#   cities       latency from five emulated cities; needs root. Only when asked for
+#   fleet        five emulated regions: the leader's CPU time, the traffic and `push -wait` with 100 idle mirrors and
+#                50 services, relative to the previous release; needs root
+#   cities       latency from five emulated cities, with gets beside etcd's; needs root
 #   kubernetes-table   one run of the main phases of the part kubernetes. Only when asked for
 #   consensus    the engine alone
 #   throughput   one node: operations a second, latency
