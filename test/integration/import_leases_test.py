@@ -118,7 +118,7 @@ def the_source_gets_few_lease_reads_at_once(story):
 
 
 class EtcdProxy(Relay):
-    """Like etcd's gRPC proxy, it drops a stream as soon as the client closes its side."""
+    """Like etcd's gRPC proxy, it cancels a stream as soon as the client closes its side."""
 
     def service(self, details):
         if not details.method.endswith(("/Watch", "/LeaseKeepAlive")):
@@ -131,7 +131,12 @@ class EtcdProxy(Relay):
                 return
             responses = self.channel.stream_stream(details.method)(iter([first]))
             context.add_callback(responses.cancel)
-            yield from responses
+            if details.method.endswith("/Watch"):
+                yield from responses
+                return
+            yield next(responses)
+            is_closed.wait()
+            context.abort(grpc.StatusCode.CANCELLED, "context canceled")
         return grpc.stream_stream_rpc_method_handler(forward)
 
 

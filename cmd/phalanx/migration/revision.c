@@ -54,8 +54,9 @@ enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revis
                   copy->command, source_revision);
     if (cli_caller_code(copy->reader) != RPC_UNIMPLEMENTED)
         return end;
-    cli_error("%s: warning: the cluster's revision is below the source's %" PRId64
-              ", and etcd cannot raise it: restart the clients that move here",
-              copy->command, source_revision);
+    cli_error(
+        "%s: warning: the cluster's revision is below the source's %" PRId64
+        ", and neither etcd nor its gRPC proxy can raise it: restart the clients that move here",
+        copy->command, source_revision);
     return CLI_EXIT_OK;
 }

@@ -26,8 +26,8 @@
  * window, with which gRPC pings only while no data arrives. */
 static atomic_bool has_missed_ping;
 
-/* A renewal is a stream, and etcd's gRPC proxy ends it without a response once the client has
- * closed its side. After that has happened, renewals stay open, which takes a second round trip. */
+/* A renewal is a stream, and etcd's gRPC proxy cancels it once the client has closed its side.
+ * After that has cost a response, renewals stay open, which takes a second round trip. */
 #define RENEWAL_METHOD "/etcdserverpb.Lease/LeaseKeepAlive"
 static atomic_bool has_lost_renewal;
 
@@ -355,8 +355,11 @@ static void complete(struct rpc__attempt *attempt, struct rpc_completion *ret_co
     ret_completion->body = bytes_of(NULL, 0);
     rpc__outcome_fill(&attempt->end, &ret_completion->outcome);
     grpc_status_code code = attempt->end.code;
-    if (attempt->is_renewal && attempt->answer == NULL &&
-        (code == GRPC_STATUS_OK || code == GRPC_STATUS_CANCELLED)) {
+    bool is_ended_renewal =
+        attempt->is_renewal && (code == GRPC_STATUS_OK || code == GRPC_STATUS_CANCELLED);
+    if (is_ended_renewal && attempt->answer != NULL) {
+        ret_completion->outcome = (struct rpc_outcome){RPC_OK};
+    } else if (is_ended_renewal) {
         atomic_store(&has_lost_renewal, true);
         rpc__outcome_set(&ret_completion->outcome, RPC_UNAVAILABLE, false,
                          "the renewal got no response");
