@@ -262,6 +262,23 @@ def refuses_files_that_git_ignores_unless_it_ignores_their_folder(story):
 
 
 @test
+def accepts_a_folder_whose_whole_content_git_ignores(story):
+    sh, folder = start(story)
+    write(folder, {".gitignore": b"dist/*\nkept/*\n!.gitkeep\n.env\n", "tracked": b"1",
+                   "dist/a": b"1", "dist/deep/b": b"1", "kept/.gitkeep": b"", "kept/a": b"1",
+                   "star/.gitignore": b"*\n", "star/a": b"1", "own/.gitignore": b"*\n!.gitignore\n", "own/a": b"1",
+                   "listed/.gitignore": b"*\n!*.conf\n", "listed/a.conf": b"1", "listed/token": b"secret",
+                   "lone/.env": b"secret"})
+    for words in ["init", "-q"], ["add", "."]:
+        subprocess.run(["git", "-C", folder, *words], check=True)
+    for name in "dist", "kept", "star", "own":
+        sh.ok("push", str(folder / name), name)
+        expect(sh.ok("get", f"{name}/a").strip() == b"1")
+    for name, secret in ("listed", "token"), ("lone", ".env"), (".", "dist/a"):
+        sh.fails(ERROR, "push", str(folder / name), "app", says=[f"{secret} is ignored by git"])
+
+
+@test
 def only_diff_shows_the_values(story):
     sh, folder = start(story)
     sh.fill({"app/a": "old", "app/gone": "1"})

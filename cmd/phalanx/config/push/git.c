@@ -31,14 +31,29 @@ bool push_has_above(const char *path, const char *name) {
     return false;
 }
 
+static bool is_ignored(const char *directory, const char *name, struct arena *arena) {
+    struct cli_tool git = {.words = (const char *const[]){GIT, "-C", directory, "check-ignore",
+                                                          "--no-index", "-q", name, NULL}};
+    return cli_tool_run(&git, arena) && git.status == 0;
+}
+
 /* The root of a repository is never ignored, whatever an outer repository says. */
 static bool is_ignored_itself(const char *path, struct arena *arena) {
     char parent[PATH_MAX + 4], name[NAME_MAX + 3];
     (void)snprintf(parent, sizeof parent, "%s/..", path);
     (void)snprintf(name, sizeof name, "./%s", basename(path));
-    struct cli_tool git = {.words = (const char *const[]){GIT, "-C", parent, "check-ignore",
-                                                          "--no-index", "-q", name, NULL}};
-    return !has_entry(path, strlen(path), ".git") && cli_tool_run(&git, arena) && git.status == 0;
+    return !has_entry(path, strlen(path), ".git") && is_ignored(parent, name, arena);
+}
+
+/* Whether a rule such as `*` covers any name, and git sees only the files that keep an empty
+ * directory in a repository. With other exceptions, the rules still tell secrets from the rest. */
+static bool is_all_content_ignored(const char *path, struct arena *arena) {
+    struct cli_tool git = {.words = (const char *const[]){GIT, "-C", path, "ls-files", "--cached",
+                                                          "--others", "--exclude-standard",
+                                                          ":!.gitignore", ":!.gitkeep", ":!.keep",
+                                                          NULL}};
+    return is_ignored(path, "any-name-at-all", arena) && cli_tool_run(&git, arena) &&
+           git.status == 0 && git.output.len == 0;
 }
 
 bool push_git_list_ignored(const char *path, struct arena *arena, struct bytes *ret_names,
@@ -54,6 +69,7 @@ bool push_git_list_ignored(const char *path, struct arena *arena, struct bytes *
     if (git.status != 0 && !has_prefix(git.error, bytes_of_text("fatal: not a git repository")))
         return FAILURE(ret_failure, false, "%.*s", (int)git.error.len,
                        (const char *)git.error.data);
-    *ret_names = git.output;
+    if (git.output.len > 0 && !is_all_content_ignored(path, arena))
+        *ret_names = git.output;
     return true;
 }

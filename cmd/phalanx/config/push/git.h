@@ -15,7 +15,8 @@ bool push_has_above(const char *path, const char *name);
 
 /* Lists what git ignores in the directory at the absolute `path`: relative names, each followed by
  * a zero byte; that of a directory ends with a slash. The list is empty outside of a repository,
- * and if git ignores the directory itself. False: git is missing or has failed. */
+ * and if git ignores the directory itself or its whole content. False: git is missing or has
+ * failed. */
 MUST_USE bool push_git_list_ignored(const char *path, struct arena *arena, struct bytes *ret_names,
                                     struct failure *ret_failure);
 
