@@ -45,5 +45,20 @@ def a_colleague_breaks_production_and_the_team_rolls_it_back(story):
         expect(root.ok("diff", "shop/staging", "shop/prod", "-check") == b"")
 
 
+@test
+def an_invited_colleague_undoes_changes_of_a_folder_without_its_slash(story):
+    team = Team(story)
+    ann = team.invite("ann", "-write", "shop/prod", "-write", "shop/test/", "-write", "shop/color")
+    team.root.ok("put", "shop/prod-eu/PORT", "1")
+    team.root.ok("delete", "shop/prod-eu/PORT")
+    for name, key in ("shop/prod", "shop/prod/PORT"), ("shop/test", "shop/test/PORT"), ("shop/color", "shop/color"):
+        ann.ok("put", key, "8000")
+        deleted = str(ann.json("delete", key)["revision"])
+        expect([group["keys"] for group in ann.json("undo", name)["deletes"]] == [[{"key": key}]], name)
+        ann.ok("undo", name, "-revisions", deleted, "-yes")
+        expect(ann.ok("get", key).strip() == b"8000")
+    ann.fails(ERROR, "undo", "shop", says=["PERMISSION_DENIED"])
+
+
 if __name__ == "__main__":
     main()

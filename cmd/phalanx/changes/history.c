@@ -4,7 +4,6 @@
 #include "phalanx/line/argument.h"
 #include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
-#include "phalanx/shared/inspect.h"
 #include "phalanx/shared/past/origin.h"
 #include "phalanx/shared/past/past.h"
 
@@ -106,16 +105,6 @@ static enum cli_exit print_compacted(struct history *h) {
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
-/* Whether keys have changed in the folder of this name. An error leaves that unknown. */
-static bool is_folder(const struct cli_past *past) {
-    struct kv_inspection inspection = {KV_INSPECT_CHANGES, past->prefix, .limit = 1};
-    struct kv_inspected page;
-    return past->prefix.len <= KEY_BYTES_MAX &&
-           cli_inspect_page(past->caller, "history", past->flags, &inspection, &page) ==
-               CLI_EXIT_OK &&
-           page.change_count > 0;
-}
-
 static enum cli_exit advise_log(const struct cli_past *past) {
     (void)fputs("phalanx: history: this is a folder, and not a key; its changes are listed by: ",
                 stderr);
@@ -132,7 +121,7 @@ static enum cli_exit conclude(const struct history *h) {
     bool is_evident = (h->begins_at_creation || past->flags->is_json) &&
                       past->backup == CLI_BACKUP_NONE && !isatty(STDERR_FILENO);
     (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
-    if (h->printed == 0 && past->backup != CLI_BACKUP_FAILED && is_folder(past))
+    if (h->printed == 0 && past->backup != CLI_BACKUP_FAILED && cli_past_has_changes(past))
         return advise_log(past);
     if (h->printed == 0)
         cli_error("history: %s: %s",
