@@ -116,6 +116,7 @@ def offers_what_fits_the_place(story):
         "get ": keys, "del -prefix ": keys, "put a ": [], "get -hex ": [], "get -rev ": [], "push . ": keys,
         "role grant r ": ["read", "write", "readwrite"], "role grant r read ": keys, "get -addr $THERE ": keys,
         "cp ": keys, "cp a ": keys, "mv a ": keys, "diff -check ": keys, "diff a ": keys, "undo -prefix ": keys,
+        "env ": keys, "env a ": keys, "env a -- ": ["files"],
         "push ": ["files"], "get -tls-ca ": ["files"], "lock name -- ./job ": ["files"],
     }.items():
         expect_offers(story, line, wanted, PHALANX_ADDR=sh.address, THERE=sh.address)
