@@ -6,6 +6,7 @@ from support.background import Background
 from support.mirrors import files_in, wait_for_files, write
 from support.shell import ERROR, PRECONDITION
 from support.team import Team
+from support.story import wait_until
 
 GOOD = {"PORT": "8000", "TIMEOUT": "30"}
 BROKEN = {"DEBUG": "yes", "TIMEOUT": "0"}
@@ -58,6 +59,12 @@ def an_invited_colleague_undoes_changes_of_a_folder_without_its_slash(story):
         ann.ok("undo", name, "-revisions", deleted, "-yes")
         expect(ann.ok("get", key).strip() == b"8000")
     ann.fails(ERROR, "undo", "shop", says=["PERMISSION_DENIED"])
+
+
+@test
+def an_expired_invitation_says_what_to_do(story):
+    guest = Team(story).invite("guest", "-read", "shop", "-ttl", "5s")
+    wait_until(lambda: b"ask for a new invitation" in guest("whoami")[2], 60, "that the invitation expires")
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
 #include "os/worker.h"
 #include "phalanx/client/expiry.h"
 #include "phalanx/output/output.h"
+#include "pki/pem.h"
 #include "pki/pki.h"
 
 #include <errno.h>
@@ -83,9 +84,16 @@ bool cli_cluster_key_read(char ret_keys[static CLI_KEYS_BYTES_MAX]) {
 static bool open_credentials(const struct rpc_tls *tls, struct rpc_credentials **ret_credentials) {
     char problem[RPC_PROBLEM_BYTES_MAX];
     bool is_open = rpc_credentials_new(tls, problem, ret_credentials) == STATUS_OK;
-    if (!is_open)
+    if (is_open)
+        return true;
+    /* An invitation's certificate has no file that the message could name. */
+    if (tls->certificate_path != NULL && pem_is_text(tls->certificate_path) &&
+        strstr(problem, "has expired") != NULL)
+        cli_error("TLS: your certificate has expired; ask for a new invitation, and save it with "
+                  "`phalanx context save NAME FILE`");
+    else
         cli_error_hiding_secrets("TLS: %s", problem);
-    return is_open;
+    return false;
 }
 
 static bool refuse_half_tls(const char *missing, const char *name) {
