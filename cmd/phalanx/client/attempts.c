@@ -251,21 +251,16 @@ enum cli_exit cli_caller_etcd(struct cli_caller *caller, const char *command,
     return conclude(&p, command, is_write ? &cli_write_advice : &cli_read_advice, "");
 }
 
-struct auth_attempt {
-    const struct kv_request *request;
-    struct kv_response *response;
-};
-
 static void attempt_auth(void *context, struct rpc_client *client, uint64_t timeout_ms,
                          struct rpc_outcome *ret_outcome) {
-    struct auth_attempt *attempt = context;
+    struct kv_attempt *attempt = context;
     rpc_client_auth(client, attempt->request, timeout_ms, attempt->response, ret_outcome);
 }
 
 enum cli_exit cli_caller_auth(struct cli_caller *caller, const char *command,
                               const struct kv_request *request, struct kv_response *ret_response) {
     struct pursuit p = {.caller = caller, .retry.is_write = kv_request_is_write(request)};
-    struct auth_attempt attempt = {request, ret_response};
+    struct kv_attempt attempt = {request, ret_response};
     pursue(&p, true, attempt_auth, &attempt);
     return conclude(&p, command, &cli_users_advice, "");
 }

@@ -124,10 +124,11 @@ static size_t plain_length(struct bytes bytes) {
     return at;
 }
 
-void cli_print_escaped(FILE *out, struct bytes bytes) {
+/* `kept_length` returns how many bytes at the start are printed as they are. */
+static void print_with_escapes(FILE *out, struct bytes bytes, size_t (*kept_length)(struct bytes)) {
     flockfile(out);
     while (bytes.len > 0) {
-        size_t len = plain_length(bytes);
+        size_t len = kept_length(bytes);
         if (len > 0)
             fwrite_unlocked(bytes.data, 1, len, out);
         else
@@ -135,6 +136,10 @@ void cli_print_escaped(FILE *out, struct bytes bytes) {
         bytes = bytes_of(bytes.data + len, bytes.len - len);
     }
     funlockfile(out);
+}
+
+void cli_print_escaped(FILE *out, struct bytes bytes) {
+    print_with_escapes(out, bytes, plain_length);
 }
 
 void cli_print_shell_word(FILE *out, struct bytes word) {
@@ -173,14 +178,7 @@ void cli_error(const char *format, ...) {
     va_end(arguments);
     FILE *out = open_memstream(&line, &line_len);
     CHECK(out != NULL);
-    for (struct bytes rest = bytes_of_text(text); rest.len > 0;) {
-        size_t len = cli_printable_length(rest);
-        if (len > 0)
-            fwrite(rest.data, 1, len, out);
-        else
-            print_escape(out, rest.data[len++]);
-        rest = bytes_of(rest.data + len, rest.len - len);
-    }
+    print_with_escapes(out, bytes_of_text(text), cli_printable_length);
     CHECK(fclose(out) == 0);
     fprintf(stderr, "phalanx: %s\n", line);
     free(line);

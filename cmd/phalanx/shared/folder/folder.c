@@ -1,6 +1,7 @@
 #include "phalanx/shared/folder/folder.h"
 
 #include "base/prefix.h"
+#include "phalanx/client/listing.h"
 #include "phalanx/client/pager.h"
 #include "phalanx/output/output.h"
 
@@ -9,12 +10,8 @@
 
 /* ---- Places ---------------------------------------------------------------------------------- */
 
-static bool is_folder_name(struct bytes name) {
-    return name.len == 0 || name.data[name.len - 1] == '/';
-}
-
 bool cli_place_init(struct cli_place *place, struct bytes name, bool is_key) {
-    bool needs_slash = !is_key && !is_folder_name(name);
+    bool needs_slash = !is_key && !cli_is_folder_name(name);
     if (name.len + needs_slash > KEY_BYTES_MAX)
         return false;
     *place = (struct cli_place){.len = name.len, .is_key = is_key};
@@ -125,7 +122,7 @@ enum cli_exit cli_folder_find(struct cli_folder *folder, struct cli_caller *call
     bool can_be_folder = cli_place_init(&folder->place, name, false);
     if (!can_be_folder)
         folder->place = as_key;
-    if (!can_be_folder || is_folder_name(name))
+    if (!can_be_folder || cli_is_folder_name(name))
         return cli_folder_read(folder, caller, revision);
 
     const struct cli_place as_folder = folder->place;
