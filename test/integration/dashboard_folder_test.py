@@ -4,6 +4,7 @@
 import json
 
 from support import expect, main, test
+from support.browser import find_browser
 from support.data_tab import DataTab, start_dashboard, visible
 from support.editing import COLLEAGUE, MARKUP, SecureCluster, open_alone
 from support.queue import grant, start_lock, unlock
@@ -145,7 +146,23 @@ def changes_come_in_pages_and_only_a_small_folder_shows_its_values(story):
 
 
 @test
+def a_folder_that_failed_to_load_returns_with_its_node(story):
+    find_browser()
+    node = story.cluster(1).start()["a"]
+    node.client().put("app/key", "value")
+    tab = DataTab(story, start_dashboard(story, node.address, "-timeout", "2s").url)
+    tab.see("#locks")
+    node.kill()
+    tab.select_folder("app/")
+    tab.see("#revisions-note", "Loading…")
+    tab.wait("document.getElementById('revisions-note').textContent.includes('Failed to load')", "the error", 90)
+    node.launch()
+    tab.wait(f"{visible('#revisions li')}.length > 0", "the changes", 60)
+
+
+@test
 def locks_follow_in_a_large_store_or_are_marked_as_old(story):
+    find_browser()
     server = story.server().start()
     client = server.client()
     Shell(server.address).ok("import", "-timeout", "120s", stdin=b"".join(b"big/%05d\t1\n" % n for n in range(12_000)))

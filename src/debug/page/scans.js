@@ -7,6 +7,9 @@ import { clock } from './format.js';
 // The pause after a scan is this many times as long as the scan.
 const PAUSE_FACTOR = 20;
 
+// The node ends a scan by then. The rest of a longer request was spent waiting.
+const SCAN_MS_MAX = 3000;
+
 // A remaining TTL changes although the store does not.
 const TTL_PAUSE_MS = 2000;
 
@@ -34,11 +37,13 @@ export function createScans() {
     has: (panel) => scans.has(panel),
     isDue,
     isAnyDue: (state) => [...scans.keys()].some((panel) => isDue(panel, state)),
-    // `state` is that of the store before the scan, and `revision` that of its result. A failed scan has neither.
+    // `state` is that of the store before the scan, and `revision` that of its result. A failed scan has neither,
+    // and is repeated with the tab's next load.
     record(panel, beganAtMs, { state = null, revision = null }) {
       const endedAtMs = performance.now();
+      const scanMs = state === null ? 0 : Math.min(endedAtMs - beganAtMs, SCAN_MS_MAX);
       const asOf = revision && `Out of date: as of revision ${revision}, at ${clock(Date.now())}. Refresh updates it.`;
-      scans.set(panel, { state, endedAtMs, dueAtMs: endedAtMs + PAUSE_FACTOR * (endedAtMs - beganAtMs), asOf });
+      scans.set(panel, { state, endedAtMs, dueAtMs: endedAtMs + PAUSE_FACTOR * scanMs, asOf });
       mark(panel, '');
     },
     markOld(state) {
