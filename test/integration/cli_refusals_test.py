@@ -45,6 +45,28 @@ def an_empty_prefix_grants_or_mirrors_all_keys_only_with_the_flag(story):
 
 
 @test
+def an_empty_argument_changes_no_read_rule(story):
+    sh = Shell(story.server().start().address)
+    expect(sh("reads", "set", "config/", "leader")[0] == OK)
+    rules = sh.ok("reads")
+    sh.fails(USAGE, "reads", "set", "config/", "", says=["MODE is empty", "reads remove"])
+    sh.fails(USAGE, "reads", "set", "", "everywhere", says=["PREFIX is empty"])
+    expect(sh.ok("reads") == rules and b"config/" in rules, rules)
+    expect(sh("reads", "set", "everywhere")[:2] == (OK, b"all other keys: everywhere\n"))
+
+
+@test
+def a_mirror_says_that_its_prefix_is_a_key(story):
+    sh, out = Shell(story.server().start().address), story.directory / "out"
+    folders.fill(sh, [b"c/app.conf", b"c/web", b"c/web/a"])
+    status, _, err = sh("mirror", "c/app.conf", str(out), "-once")
+    expect(status == OK and b"skipped the key c/app.conf: PREFIX must be a folder" in err, status, err)
+    for prefix in "c/missing", "c/web":
+        expect(sh("mirror", prefix, str(out), "-once") == (OK, b"", b""), prefix)
+    expect(files_in(out) == {"a": "value"})
+
+
+@test
 def a_terminal_is_asked_before_a_prefix_deletes_other_folders(story):
     sh = Shell(story.server().start().address)
     keys = [b"job-1", b"job-2", b"shop/prod", b"shop/prod-eu/a", b"shop/prod.bak", b"shop/prod/a", b"web", b"web/a"]

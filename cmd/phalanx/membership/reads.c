@@ -211,10 +211,16 @@ static enum cli_exit set(const struct cli_invocation *invocation, const char *pr
     return end;
 }
 
+/* To the server, an empty mode removes the rule, and an empty prefix means all other keys. */
 enum cli_exit cli_run_reads_set(const struct cli_invocation *invocation) {
-    const char *const *arguments = invocation->arguments;
-    return invocation->argument_count == 2 ? set(invocation, arguments[0], arguments[1])
-                                           : set(invocation, "", arguments[0]);
+    bool has_prefix = invocation->argument_count == 2;
+    const char *prefix = has_prefix ? invocation->arguments[0] : "";
+    const char *mode = invocation->arguments[invocation->argument_count - 1];
+    if (mode[0] == '\0')
+        return CLI_USAGE("reads set: MODE is empty; `phalanx reads remove` deletes a rule");
+    if (has_prefix && prefix[0] == '\0')
+        return CLI_USAGE("reads set: PREFIX is empty; leave it out to set the rule for all keys");
+    return set(invocation, prefix, mode);
 }
 
 enum cli_exit cli_run_reads_remove(const struct cli_invocation *invocation) {

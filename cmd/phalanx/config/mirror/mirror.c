@@ -11,6 +11,7 @@
 #include "phalanx/config/mirror/reporter.h"
 #include "phalanx/line/consent.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/folder/folder.h"
 #include "phalanx/shared/process/shell.h"
 
 #include <ctype.h>
@@ -34,6 +35,7 @@
 
 struct mirror {
     const struct cli_flags *flags;
+    const char *argument; /* PREFIX as it was given */
     struct mirror_tree tree;
     struct mirror_reader reader;
     struct mirror_rejection rejection;
@@ -85,6 +87,20 @@ static void log_update(struct mirror *m) {
         cli_error("mirror: %s has revision %" PRId64 " (files written: %zu, deleted: %zu)",
                   tree->path, revision, tree->written_count, tree->deleted_count);
     m->logged_revision = revision;
+}
+
+/* Other commands accept a key in place of a folder, so an empty directory needs an explanation. */
+static void explain_single_key(const struct mirror *m) {
+    struct cli_folder found = {"mirror", .is_probe = true};
+    const struct bytes name = bytes_of_text(m->argument);
+    if (m->reader.key_count > 0 || bytes_equal(name, m->reader.prefix))
+        return;
+    if (cli_folder_find(&found, m->reader.caller, name, 0) == CLI_EXIT_OK && found.place.is_key &&
+        found.count > 0)
+        cli_error("mirror: skipped the key %s: PREFIX must be a folder. Mirror the folder that "
+                  "contains the key, or print its value with `phalanx get`",
+                  m->argument);
+    arena_close(&found.arena);
 }
 
 /* ---- Commands -------------------------------------------------------------------------------- */
@@ -257,6 +273,7 @@ static bool wait_for_changes(struct mirror *m, bool is_current) {
  * setup. */
 static enum cli_exit follow(struct mirror *m) {
     for (bool is_staged = false; is_staged || mirror_tree_keep_open(&m->tree);) {
+        bool is_first = !m->has_updated;
         m->refusal = REFUSAL_NONE;
         enum cli_exit end = !is_staged                   ? update_all(m)
                             : mirror_tree_plan(&m->tree) ? commit(m)
@@ -267,6 +284,8 @@ static enum cli_exit follow(struct mirror *m) {
         cli_shell_exit_if_interrupted();
         if (end != CLI_EXIT_OK && cli_caller_code(m->reader.caller) == RPC_OUT_OF_RANGE)
             continue; /* a compaction overtook the read */
+        if (end == CLI_EXIT_OK && is_first)
+            explain_single_key(m);
         enum cli_exit status = conclude(m, end);
         if (m->flags->is_once)
             return status;
@@ -329,7 +348,7 @@ static bool ends_with_separator(const char *prefix) {
 enum cli_exit cli_run_mirror(const struct cli_invocation *invocation) {
     const char *prefix = invocation->arguments[0], *directory = invocation->arguments[1];
     const struct cli_flags *flags = invocation->flags;
-    struct mirror m = {flags, .reader.tree = &m.tree,
+    struct mirror m = {flags, prefix, .reader.tree = &m.tree,
                        .rejection = {.tree = &m.tree, .check = flags->check},
                        .logged_revision = -1};
     uint8_t span_end[KEY_BYTES_MAX];
