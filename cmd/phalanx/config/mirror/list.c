@@ -1,5 +1,6 @@
 /* mirrors: lists the hosts' reports, and with -hosts judges them for monitoring. */
 #include "phalanx/commands.h"
+#include "phalanx/config/mirror/behind.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/mirrors/tally.h"
 
@@ -53,10 +54,8 @@ static void print_table(const struct mirror_hosts *all) {
 }
 
 /* A running check or reload is no failure, so that a push raises no alert. */
-static enum cli_exit judge(struct mirror_hosts *all, const struct cli_flags *flags,
+static enum cli_exit judge(const struct mirror_hosts *all, const struct cli_flags *flags,
                            const char *prefix) {
-    for (size_t i = 0; i < all->count; i++)
-        all->hosts[i]->verdict = all->hosts[i]->report.state;
     const struct mirror_tally tally = mirror_tally(all, flags);
     size_t failed = tally.failed + tally.unknown;
     (void)cli_output_flush(); /* cli_run() reports a failure */
@@ -77,7 +76,8 @@ struct listing {
 
 static enum cli_exit read_listing(void *context, struct cli_caller *caller) {
     struct listing *listing = context;
-    return mirror_hosts_read(&listing->all, caller, "mirrors", listing->scope);
+    enum cli_exit end = mirror_hosts_read(&listing->all, caller, "mirrors", listing->scope);
+    return end == CLI_EXIT_OK ? mirror_find_behind(&listing->all, caller) : end;
 }
 
 enum cli_exit cli_run_mirrors(const struct cli_invocation *invocation) {

@@ -68,29 +68,6 @@ static enum cli_exit verify_later(struct push_rollout *r, int64_t revision) {
     return end;
 }
 
-static enum cli_exit look_up_content(struct push_rollout *r, struct bytes prefix) {
-    uint8_t span_end[KEY_BYTES_MAX];
-    struct kv_response response;
-    if (bytes_equal(prefix, r->content.prefix))
-        return CLI_EXIT_OK;
-    struct kv_request newest = {.operation = KV_RANGE,
-                                .range = {kv_prefix_span(prefix, span_end), r->pushed->revision,
-                                          .limit = 1, .order = KV_SORT_DESCENDING,
-                                          .target = KV_SORT_BY_MOD, .is_keys_only = true}};
-    cli_caller_expect(r->caller, RPC_OUT_OF_RANGE);
-    enum cli_exit end = cli_caller_etcd(r->caller, r->command, &newest, NULL, true, &response);
-    newest.range.revision = 0; /* in case of a compaction */
-    if (cli_caller_code(r->caller) == RPC_OUT_OF_RANGE)
-        end = cli_caller_etcd(r->caller, r->command, &newest, NULL, true, &response);
-    if (end != CLI_EXIT_OK)
-        return end;
-    r->content.prefix = prefix;
-    r->content.mod_revision =
-        response.result.item_count > 0 ? response.result.items->mod_revision : 0;
-    r->content.key_count = response.result.count;
-    return CLI_EXIT_OK;
-}
-
 /* A report on an earlier revision counts if no key was put or deleted between it and the push. */
 static enum cli_exit judge(struct push_rollout *r, const struct mirror_host *host,
                            enum mirror_state *ret_verdict) {
@@ -117,9 +94,8 @@ static enum cli_exit judge(struct push_rollout *r, const struct mirror_host *hos
             prefix.len--; /* a mirror of c/web- gets the file web-1 from a push to c/ */
             key_count += report->neighbor_count;
         }
-        end = look_up_content(r, prefix);
-        counts =
-            r->content.mod_revision <= report->target_revision && r->content.key_count == key_count;
+        end = mirror_content_read(&r->content, r->caller, r->command, prefix, r->pushed->revision);
+        counts = mirror_content_is_as_of(&r->content, report->target_revision, key_count);
     }
     *ret_verdict = counts ? report->state : MIRROR_PENDING;
     return end;

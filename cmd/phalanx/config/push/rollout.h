@@ -3,6 +3,7 @@
 #define PHALANX_CLI_PUSH_ROLLOUT_H
 
 #include "phalanx/shared/folder/changes.h"
+#include "phalanx/shared/mirrors/content.h"
 #include "phalanx/shared/mirrors/hosts.h"
 
 /* It starts zeroed. The caller closes `all.arena` at the end. */
@@ -13,13 +14,9 @@ struct push_rollout {
     struct cli_caller *caller;
     char scope[KEY_BYTES_MAX + 1]; /* the prefix of the reports that are read */
     struct mirror_hosts all;
-    int64_t start_revision; /* of the store, before the push wrote */
-    int64_t equal_revision; /* a later revision at which the keys still equal the folder */
-    struct {
-        struct bytes prefix;
-        int64_t mod_revision; /* of the newest key */
-        int64_t key_count;
-    } content; /* of the prefix that was looked up last, as of the push */
+    int64_t start_revision;        /* of the store, before the push wrote */
+    int64_t equal_revision;        /* a later revision at which the keys still equal the folder */
+    struct mirror_content content; /* of the prefix that was looked up last, as of the push */
 };
 
 /* Call it before the push writes, so that a missing permission changes nothing, and so that a host

@@ -24,6 +24,7 @@ enum mirror_state {
     MIRROR_DUPLICATE, /* two mirrors use this key, so either could hide the other's failure */
     MIRROR_VANISHED,  /* a reader has seen the report disappear */
     MIRROR_MISSING,   /* -hosts names the host, but a reader has seen no report */
+    MIRROR_BEHIND,    /* a reader has seen the folder change, and the report has not followed */
 };
 
 struct mirror_report {

@@ -19,6 +19,7 @@ static const struct {
     [MIRROR_DUPLICATE] = {"duplicate", "duplicate name", false},
     [MIRROR_VANISHED] = {"vanished", "vanished", false},
     [MIRROR_MISSING] = {"missing", "missing", false},
+    [MIRROR_BEHIND] = {"behind", "behind", false},
 };
 
 const char *mirror_state_name(enum mirror_state state) {

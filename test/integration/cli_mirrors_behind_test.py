@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+"""A mirror that has stopped following its folder is behind, although its report says `loaded`."""
+
+import signal
+
+from support import expect, main, test
+from support.background import Background
+from support.scene import enable
+from support.shell import OK, Shell
+from support.story import wait_until
+
+
+def states_of(sh, *flags):
+    return {one["host"]: one["state"] for one in sh.json("mirrors", *flags)["mirrors"]}
+
+
+def wait_for_states(sh, **states):
+    wait_until(lambda: states_of(sh) == states, 30, f"the states {states}")
+
+
+@test
+def a_stopped_mirror_is_behind_and_fails_after_the_grace_period(story):
+    server = story.server().start()
+    sh = Shell(server.address)
+    for key in ("put/a", "delete/a", "delete/b", "calm/a"):
+        sh.ok("put", key, "1")
+    mirrors = [Background(story, server.address, "mirror", f"{name}/", name, "-report", "-hostname", name, "-ttl", "10m")
+               for name in ("put", "delete", "calm")]
+    wait_for_states(sh, put="loaded", delete="loaded", calm="loaded")
+    for mirror in mirrors:
+        mirror.send_signal(signal.SIGSTOP)
+    sh.ok("put", "put/a", "2")
+    sh.ok("del", "delete/a")
+    expect(states_of(sh) == {"put": "behind", "delete": "behind", "calm": "loaded"}, states_of(sh))
+    expect(b"the folder has changed since revision" in sh("mirrors", "put/")[1])
+    expect(sh("mirrors", "-hosts", "3")[0] == OK, "the grace period has not passed")
+
+    def fails_although_the_folder_keeps_changing():
+        sh.ok("put", "put/a", "3")
+        return b"2 of 3 hosts have failed" in sh("mirrors", "-hosts", "3")[2]
+    wait_until(fails_although_the_folder_keeps_changing, 60, "the end of the grace period")
+    expect(sh("mirrors", "-hosts", "3")[0] == 1 and sh("mirrors", "calm/", "-hosts", "calm")[0] == OK)
+    for mirror in mirrors:
+        mirror.send_signal(signal.SIGCONT)
+    wait_for_states(sh, put="loaded", delete="loaded", calm="loaded")
+    expect(sh("mirrors", "-hosts", "3")[0] == OK)
+
+
+def role(name, *folders):
+    return (f'Auth/RoleAdd name:"{name}"', f'Auth/UserAdd name:"{name}" password:"p"',
+            f'Auth/UserGrantRole user:"{name}" role:"{name}"',
+            *(f'Auth/RoleGrantPermission name:"{name}" perm:{{permType:READWRITE key:"{folder}/" range_end:"{folder}0"}}'
+              for folder in folders))
+
+
+@test
+def a_mirror_without_its_permission_is_behind(story):
+    server = story.server(BCRYPT_COST=4).start()
+    sh, root = Shell(server.address), ("-user", "root:r")
+    sh.ok("put", "c/a", "1")
+    enable(server.client(), *role("web", "c", ".phalanx-mirrors"), *role("monitor", ".phalanx-mirrors"))
+    Background(story, server.address, "mirror", "c/", "etc", "-report", "-hostname", "web", "-ttl", "10m", "-user", "web:p")
+    wait_until(lambda: states_of(sh, *root) == {"web": "loaded"}, 30, "the report")
+    status, _, errors = sh("mirrors", "-hosts", "web", "-user", "monitor:p")
+    expect(status == OK and b"cannot tell whether the mirrors of c/ are behind" in errors, errors)
+    sh.ok("role", "revoke-permission", "web", ".phalanx-mirrors/", "-prefix", *root)
+    sh.ok("put", "c/a", "2", *root)
+    expect(states_of(sh, *root) == {"web": "behind"}, states_of(sh, *root))
+
+
+if __name__ == "__main__":
+    main()
