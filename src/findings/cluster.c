@@ -52,15 +52,18 @@ void findings__no_failure_left(struct findings_look *look) {
                        count - 1);
 }
 
-/* Without a leader, each node judges this, and none of them may call itself the leader. */
+/* Without a leader, each node judges this, and none of them may call itself the leader. A node
+ * that has just become the judge knows how long the member has been silent. */
 void findings__voter_away(struct findings_look *look) {
     const struct node_status *status = look->view->status;
     const struct node_report *report = look->view->report;
-    for (size_t i = 0; i < report->member_count; i++)
-        if (is_away(&report->members[i]))
-            findings__find(look, &report->members[i], 0, "%s {is|was} unreachable from %s%s",
-                           report->members[i].name,
+    for (size_t i = 0; i < report->member_count; i++) {
+        const struct node_member *member = &report->members[i];
+        look->lasted_ms = member->silent_ms != NODE_UNKNOWN ? member->silent_ms : 0;
+        if (is_away(member))
+            findings__find(look, member, 0, "%s {is|was} unreachable from %s%s", member->name,
                            status->role == NODE_LEADER ? "the leader, " : "", status->name);
+    }
 }
 
 void findings__one_region(struct findings_look *look) {

@@ -43,7 +43,8 @@ struct findings_case {
     uint64_t subject;  /* the member's identity; 0: the cluster */
     uint64_t since_ms; /* when it was first seen, and last */
     uint64_t seen_ms;
-    uint64_t size; /* of its worst moment, which `finding.past` tells */
+    uint64_t earlier_ms; /* how long it had lasted when it was first seen */
+    uint64_t size;       /* of its worst moment, which `finding.past` tells */
     bool is_urgent;
     struct node_finding finding;
 };

@@ -48,7 +48,8 @@ struct findings_look {
     bool is_effect; /* these three are at first as the rule has them */
     const char *section;
     const char *figure;
-    bool is_urgent; /* the finding shows without the rule's delay */
+    bool is_urgent;     /* the finding shows without the rule's delay */
+    uint64_t lasted_ms; /* how long it has been so, if the rule knows */
 };
 
 /* This node as a member. NULL before the first report. */
