@@ -266,6 +266,18 @@ void data_json_print_values(const struct kv_response *response, struct text_writ
     text_put(w, "\n");
 }
 
+void data_json_print_content(const struct kv_response *response, struct text_writer *w) {
+    const struct kv_result *result = &response->result;
+    struct json j = {.w = w};
+    json_open(&j, NULL, '{');
+    json_hex(&j, "cluster_id", response->cluster_id);
+    json_i64(&j, "revision", response->revision);
+    json_i64(&j, "mod_revision", result->item_count > 0 ? result->items->mod_revision : 0);
+    json_i64(&j, "keys", result->count);
+    json_close(&j, '}');
+    text_put(w, "\n");
+}
+
 void data_json_print_version(const struct kv_inspected *inspected, struct text_writer *w) {
     struct json j = {.w = w};
     json_open(&j, NULL, '{');

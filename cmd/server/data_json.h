@@ -31,4 +31,7 @@ void data_json_end_listing(struct json *j, struct bytes next, uint64_t scanned_c
 /* Prints a scan with a delimiter as one listing, in the order of the names. */
 void data_json_print_tree(const struct kv_response *scan, struct text_writer *w);
 
+/* The number of keys in a range that is sorted by mod_revision, and the newest of them. */
+void data_json_print_content(const struct kv_response *response, struct text_writer *w);
+
 #endif

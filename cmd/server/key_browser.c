@@ -252,6 +252,11 @@ static void take_version(void *context, const struct kv_response *response) {
     data_json_print_version(response->inspected, view->w);
 }
 
+static void take_content(void *context, const struct kv_response *response) {
+    struct view *view = context;
+    data_json_print_content(response, view->w);
+}
+
 static void take_tree(void *context, const struct kv_response *response) {
     struct view *view = context;
     data_json_print_tree(response, view->w);
@@ -268,6 +273,16 @@ static bool make_request(const struct debug_query *query, struct view *view,
                                 .limit = is_glance ? GLANCE_VALUES_MAX : VALUES_MAX};
         question->take = take_values;
         return find_range(&view->range, query->prefix, (struct bytes){0}, &question->request);
+    }
+    if (strcmp(query->view, "content") == 0) {
+        question->request =
+            (struct kv_request){.operation = KV_RANGE,
+                                .is_stale = true,
+                                .range = {kv_prefix_span(query->prefix, view->range.end),
+                                          .limit = 1, .order = KV_SORT_DESCENDING,
+                                          .target = KV_SORT_BY_MOD, .is_keys_only = true}};
+        question->take = take_content;
+        return true;
     }
     if (strcmp(query->view, "tree") == 0) {
         question->request = (struct kv_request){.operation = KV_SCAN,
@@ -343,7 +358,7 @@ int server__inspect(void *context, const struct debug_client *client,
         return fail(
             w, 400,
             "view must be tree, search, deleted, version, versions, changes, values, glance, "
-            "readable, usage, locks or leases, and start the next_hex of that view\n");
+            "content, readable, usage, locks or leases, and start the next_hex of that view\n");
     enum status status = log_in(context, client, &login);
     question.request.caller = login.caller;
     if (status == STATUS_OK)

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -137,6 +138,34 @@ static size_t print_settings(void *context, char *text, size_t capacity) {
     return settings_print(((const struct server *)context)->settings, text, capacity);
 }
 
+_Static_assert(DEBUG_NOTE_BYTES_MAX < RPC_LINK_BYTES_MAX, "a note fits a frame");
+
+/* On its way from a thread of the debug module to the loop. */
+struct note {
+    struct callback event;
+    struct server *server;
+    raft_id member;
+    size_t len;
+    uint8_t data[];
+};
+
+static void pass_note_on(struct callback *event) {
+    struct note *note = CONTAINER_OF(event, struct note, event);
+    peers_send_survey(note->server->peers, note->member, bytes_of(note->data, note->len));
+    free(note);
+}
+
+static void send_note(void *context, uint64_t member, struct bytes bytes) {
+    struct server *s = context;
+    struct note *note = malloc(sizeof *note + bytes.len);
+    CHECK(note != NULL);
+    *note = (struct note){.server = s, .member = member, .len = bytes.len};
+    memcpy(note->data, bytes.data, bytes.len);
+    if (event_queue_post_request(&s->event_queue, callback_of(&note->event, pass_note_on)) !=
+        STATUS_OK)
+        free(note);
+}
+
 static enum status bind_debug(struct server *s) {
     char hosts[DEBUG_HOSTS_BYTES_MAX];
     char history_path[PATH_MAX];
@@ -153,6 +182,7 @@ static enum status bind_debug(struct server *s) {
         .context = s,
         .read_status = server__read_status,
         .read_report = server__read_report,
+        .send_note = send_note,
         .print_settings = print_settings,
         .shows_keys = s->settings->shows_keys,
         .read_keys = server__browse,

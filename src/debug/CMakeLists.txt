@@ -1,4 +1,4 @@
-phalanx_room(debug ROOMS findings health series ground PRIVATE civetweb z)
+phalanx_room(debug ROOMS findings health incidents series ground PRIVATE civetweb json-c z)
 
 # The dashboard's modules as one file, so that a browser asks once and not thirty times. It exports
 # what they export, for tests.

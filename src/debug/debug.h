@@ -10,7 +10,8 @@
  *     /debug/status  the status as JSON
  *     /debug/events  the status once a second and the timeline, as server-sent events
  *     /debug/history what the figures of the last hour were, or of another time
- *     /metrics       the same for Prometheus
+ *     /debug/cluster the incidents and the client load of all members (docs/reference/http.md)
+ *     /metrics       the status for Prometheus
  *     /debug/log     the last lines of the log
  *
  * GET and HEAD only. All but /health, /ready and /metrics, which show no data, want to be called by
@@ -180,6 +181,9 @@ typedef int debug_inspector(void *context, const struct debug_client *client,
 /* Of all names by which browsers may call, with the final zero. */
 #define DEBUG_HOSTS_BYTES_MAX ((size_t)4096)
 
+/* Of a note between the debug modules of two members. */
+#define DEBUG_NOTE_BYTES_MAX ((size_t)255 * 1024)
+
 /* What happens to a node, for its timeline. */
 enum debug_level { DEBUG_INFO, DEBUG_WARN, DEBUG_ERROR };
 
@@ -204,6 +208,8 @@ struct debug_server_config {
     /* Copy what is published. On any of the room's threads, at any time: must not wait. */
     void (*read_status)(void *context, struct node_status *ret_status);
     void (*read_report)(void *context, struct node_report *ret_report);
+    /* Hands a copy of the note to that member's debug_take_note(), or drops it. Must not wait. */
+    void (*send_note)(void *context, uint64_t member, struct bytes note);
     /* For /debug/settings, which only debug_submit() serves: lines of NAME=value, without secrets.
      * Returns the length. */
     size_t (*print_settings)(void *context, char *text, size_t capacity);
@@ -238,6 +244,9 @@ MUST_USE enum status debug_submit(struct debug_server *server, struct bytes requ
  * without a full stop, copied. Any thread; waits for nobody. */
 void debug_tell(struct debug_server *server, enum debug_level level, const char *kind,
                 const char *text);
+
+/* Takes a note that another member has sent. Any thread; waits for nobody. */
+void debug_take_note(struct debug_server *server, uint64_t member, struct bytes note);
 
 /* The page /metrics, malloc'd, for whoever else serves it. NULL: no memory. Any thread. */
 char *debug_print_metrics(struct debug_server *server, size_t *ret_len);

@@ -29,6 +29,7 @@ void history_file_close(struct history_file *file) {
 
 /* ---- Loading ------------------------------------------------------------------------------- */
 
+/* A file without the notes of SERIES_STATES is extended. */
 static bool read_all(int fd, uint8_t *data) {
     size_t len = 0;
     ssize_t more = 1;
@@ -36,7 +37,7 @@ static bool read_all(int fd, uint8_t *data) {
         more = pread(fd, data + len, SERIES_BYTES - len, (off_t)len);
         len += more > 0 ? (size_t)more : 0;
     }
-    return len == SERIES_BYTES;
+    return len == SERIES_BYTES || (len == SERIES_STATES_AT && ftruncate(fd, SERIES_BYTES) == 0);
 }
 
 void history_file_load(struct history_file *file, struct series *series) {

@@ -33,6 +33,7 @@ struct debug_server {
     char hosts[DEBUG_HOSTS_BYTES_MAX];
     struct hub hub;
     struct recorder *recorder;
+    struct survey *survey;
 };
 
 /* ---- Pages --------------------------------------------------------------------------------- */
@@ -68,8 +69,8 @@ void debug__print_index(const struct debug_view *view, struct text_writer *w) {
         text_put(w, pages[i].path);
         text_put(w, "\n");
     }
-    text_put(w,
-             HTTP_OK_TO_STOP_PATH "\n" STREAM_PATH "\n" HTTP_HISTORY_PATH "\n" HTTP_LOG_PATH "\n");
+    text_put(w, HTTP_OK_TO_STOP_PATH "\n" STREAM_PATH "\n" HTTP_HISTORY_PATH "\n" HTTP_CLUSTER_PATH
+                                     "\n" HTTP_LOG_PATH "\n");
 }
 
 static const struct page *find_page(const char *path) {
@@ -152,6 +153,12 @@ static void send_settings(const struct debug_server_config *config,
     http_respond_text(exchange, 200, text);
 }
 
+static void send_cluster(struct debug_server *server, struct http_exchange *exchange) {
+    struct node_report report;
+    server->config.read_report(server->config.context, &report);
+    debug__http_send_cluster(exchange, server->survey, &report);
+}
+
 static void send_asset(struct http_exchange *exchange, const struct debug_asset *asset) {
     bool is_known = http_header_has(exchange, "If-None-Match", asset->etag);
     http_respond(exchange,
@@ -232,12 +239,17 @@ void debug_tell(struct debug_server *server, enum debug_level level, const char 
     hub_tell(&server->hub, &event);
 }
 
+void debug_take_note(struct debug_server *server, uint64_t member, struct bytes note) {
+    survey_take_note(server->survey, member, note);
+}
+
 /* ---- Requests ------------------------------------------------------------------------------ */
 
 static bool may_wait(const struct http_exchange *exchange) {
     const char *path = http_path(exchange);
-    return strcmp(path, HTTP_HISTORY_PATH) == 0 || strcmp(path, HTTP_KEYS_PATH) == 0 ||
-           strcmp(path, HTTP_DATA_PATH) == 0 || strcmp(path, HTTP_OK_TO_STOP_PATH) == 0;
+    return strcmp(path, HTTP_HISTORY_PATH) == 0 || strcmp(path, HTTP_CLUSTER_PATH) == 0 ||
+           strcmp(path, HTTP_KEYS_PATH) == 0 || strcmp(path, HTTP_DATA_PATH) == 0 ||
+           strcmp(path, HTTP_OK_TO_STOP_PATH) == 0;
 }
 
 /* The caller of a submitted request was checked where it arrived. */
@@ -296,6 +308,8 @@ static void on_request(void *context, struct http_exchange *exchange) {
         (http_is_submitted(exchange) ? send_events : send_stream)(server, exchange);
     else if (strcmp(path, HTTP_HISTORY_PATH) == 0)
         debug__http_send_history(exchange, server->recorder);
+    else if (strcmp(path, HTTP_CLUSTER_PATH) == 0)
+        send_cluster(server, exchange);
     else if (strcmp(path, HTTP_LOG_PATH) == 0)
         debug__http_send_log(exchange);
     else if (http_is_submitted(exchange) && strcmp(path, "/debug/settings") == 0)
@@ -354,6 +368,7 @@ enum status debug_server_new(const struct debug_server_config *config,
              clock_unix_ms());
     server->recorder = recorder_new(&server->config, &server->hub);
     CHECK(server->recorder != NULL);
+    server->survey = survey_new(&server->config, server->recorder);
     server->submissions = http_submissions_new(on_request, server);
     enum status status = config->address ? listen_at(server, config->address) : STATUS_OK;
     if (status != STATUS_OK) {
@@ -373,6 +388,7 @@ void debug_server_free(struct debug_server *server) {
         return;
     http_server_free(server->web);
     http_submissions_free(server->submissions);
+    survey_free(server->survey);
     recorder_free(server->recorder);
     hub_close(&server->hub);
     free(server);

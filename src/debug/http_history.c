@@ -117,12 +117,16 @@ static void send(struct http_exchange *exchange, struct body *body, size_t len) 
     http_respond(exchange, &answer);
 }
 
+static void refuse_range(struct http_exchange *exchange) {
+    http_respond_text(
+        exchange, 400,
+        "from_ms, until_ms and points must be numbers, and from_ms must precede until_ms\n");
+}
+
 void debug__http_send_history(struct http_exchange *exchange, struct recorder *recorder) {
     struct series_range range;
     if (!read_range(exchange, &range)) {
-        http_respond_text(
-            exchange, 400,
-            "from_ms, until_ms and points must be numbers, and from_ms must precede until_ms\n");
+        refuse_range(exchange);
         return;
     }
     struct body *body = take_pages(sizeof *body);
@@ -132,5 +136,39 @@ void debug__http_send_history(struct http_exchange *exchange, struct recorder *r
         send(exchange, body, w.len);
     else
         http_respond_text(exchange, 503, "out of memory\n");
+    give_pages_back(body, sizeof *body);
+}
+
+/* ---- The cluster --------------------------------------------------------------------------- */
+
+/* What this node hides of its own load, it hides of the others' too. */
+static void restrict_loads(struct survey_result *result, const struct node_viewer *viewer,
+                           bool hides_prefixes) {
+    for (size_t i = 0; i < result->count; i++) {
+        struct testimony *testimony = result->members[i].testimony;
+        if (testimony && hides_prefixes)
+            testimony->load.read_count = testimony->load.write_count = 0;
+        if (testimony && viewer && viewer->is_limited)
+            testimony->load.client_count = 0;
+    }
+}
+
+void debug__http_send_cluster(struct http_exchange *exchange, struct survey *survey,
+                              const struct node_report *report) {
+    struct series_range range;
+    if (!read_range(exchange, &range)) {
+        refuse_range(exchange);
+        return;
+    }
+    struct survey_result result = survey_ask(survey, report, range.from_ms, range.until_ms);
+    restrict_loads(&result, http_viewer(exchange), report->load.hides_prefixes);
+    struct body *body = take_pages(sizeof *body);
+    struct text_writer w = text_writer_of(body ? body->text : NULL, body ? TEXT_BYTES_MAX : 0);
+    debug__print_cluster(&result, &range, &w);
+    survey_result_close(&result);
+    if (w.is_cut)
+        http_respond_text(exchange, 503, "out of memory\n");
+    else
+        send(exchange, body, w.len);
     give_pages_back(body, sizeof *body);
 }

@@ -77,6 +77,11 @@ struct debug_history {
 /* False: no memory. */
 bool debug__print_history(const struct debug_history *history, struct text_writer *w);
 
+/* What the members say of that time, and their clients' load now. */
+struct survey_result;
+void debug__print_cluster(const struct survey_result *result, const struct series_range *range,
+                          struct text_writer *w);
+
 /* The lines of the log after the one with this id. */
 void debug__print_log(enum log_level level, uint64_t after, struct text_writer *w);
 

@@ -6,11 +6,18 @@
 #include "os/logger.h"
 #include "os/worker.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* How long the saver waits after a write that failed, and how often the log tells. */
 #define RETRY_MS 60000
 #define FAILED_LOG_MS ((uint64_t)3600 * 1000)
+
+/* Without a leader, the state is checked this often, so that an outage has exact times. */
+#define LEADERLESS_CHECK_MS 250
+
+/* A node that makes no report for so long is suspended or stalled. */
+#define STALL_MS 10000
 
 _Static_assert(TIMELINE_RECORD_BYTES_MAX <= SERIES_NOTE_BYTES_MAX, "an event fits");
 
@@ -18,13 +25,17 @@ struct recorder {
     struct debug_server_config config;
     struct hub *hub;
     pthread_mutex_t mutex;
-    struct series *series; /* under the mutex */
+    struct series *series;         /* under the mutex, as are the next two */
+    struct node_findings findings; /* of the last sample */
+    uint64_t findings_at_ms;
 
     struct worker sampler;
     struct node_report report; /* the sampler's own, as all up to the saver */
     struct series_sample sample;
+    uint64_t sample_due_ms;
     uint64_t load_due_ms;          /* when the next load is to be kept */
-    struct node_findings findings; /* of the report before */
+    struct incidents_change state; /* the last one recorded, and when it was last seen */
+    uint64_t state_seen_ms;        /* the same moment by clock_ms(); 0: not in this process */
     uint64_t event_number;         /* events of the timeline up to here are in the series */
 
     struct worker saver;
@@ -42,10 +53,33 @@ static void unlock(struct recorder *recorder) {
 
 /* ---- The sampler --------------------------------------------------------------------------- */
 
-static void take_sample(struct recorder *recorder) {
-    struct node_status status;
-    recorder->config.read_status(recorder->config.context, &status);
-    series_sample_of(&status, &recorder->report, &recorder->sample);
+static void record_state(struct recorder *recorder, enum incidents_state state, uint64_t at_ms) {
+    uint8_t note[16];
+    bool is_new = state != recorder->state.state;
+    if (recorder->state.state == INCIDENTS_UNKNOWN && state != INCIDENTS_SERVING)
+        return; /* waiting for the first leader is no outage */
+    recorder->state = (struct incidents_change){at_ms, state};
+    if (!is_new)
+        return;
+    struct wire_writer w = wire_writer_of(note, sizeof note);
+    testimony_put_change(&w, recorder->state);
+    lock(recorder);
+    series_add_note(recorder->series, SERIES_STATES, bytes_of(note, w.len));
+    unlock(recorder);
+}
+
+static void take_state(struct recorder *recorder, const struct node_status *status) {
+    const struct node_report *report = &recorder->report;
+    if (report->unix_ms == recorder->state.at_ms)
+        return; /* no report was made since then */
+    if (recorder->state_seen_ms != 0 && clock_ms() - recorder->state_seen_ms > STALL_MS)
+        record_state(recorder, INCIDENTS_DOWN, recorder->state.at_ms);
+    recorder->state_seen_ms = clock_ms();
+    record_state(recorder, incidents_state_of(status, report), report->unix_ms);
+}
+
+static void take_sample(struct recorder *recorder, const struct node_status *status) {
+    series_sample_of(status, &recorder->report, &recorder->sample);
     lock(recorder);
     series_add(recorder->series, &recorder->sample);
     unlock(recorder);
@@ -94,14 +128,23 @@ static void take_findings(struct recorder *recorder, const struct node_findings 
         debug__print_past_finding(before, recorder->report.unix_ms, &note.w);
         add_note(recorder, SERIES_FINDINGS, &note);
     }
+    lock(recorder);
     recorder->findings = *now;
+    recorder->findings_at_ms = recorder->report.unix_ms;
+    unlock(recorder);
 }
 
 static void take_report(struct recorder *recorder) {
+    struct node_status status;
+    recorder->config.read_status(recorder->config.context, &status);
     recorder->config.read_report(recorder->config.context, &recorder->report);
     if (recorder->report.unix_ms == 0)
         return; /* there is none yet */
-    take_sample(recorder);
+    take_state(recorder, &status);
+    if (clock_ms() < recorder->sample_due_ms)
+        return;
+    recorder->sample_due_ms = clock_ms() + SERIES_SAMPLE_MS - LEADERLESS_CHECK_MS / 2;
+    take_sample(recorder, &status);
     take_load(recorder);
     take_findings(recorder, &recorder->report.findings);
 }
@@ -118,12 +161,19 @@ static void take_events(struct recorder *recorder) {
     }
 }
 
+static uint64_t pause_ms(const struct recorder *recorder) {
+    enum incidents_state state = recorder->state.state;
+    return state == INCIDENTS_DOWN || state == INCIDENTS_LEADERLESS ? LEADERLESS_CHECK_MS
+                                                                    : SERIES_SAMPLE_MS;
+}
+
 static void *run_sampler(void *context) {
     struct recorder *recorder = context;
-    while (worker_sleep(&recorder->sampler, SERIES_SAMPLE_MS)) {
+    while (worker_sleep(&recorder->sampler, pause_ms(recorder))) {
         take_report(recorder);
         take_events(recorder);
     }
+    record_state(recorder, INCIDENTS_DOWN, clock_unix_ms());
     take_findings(recorder, &(struct node_findings){0}); /* others will tell how they end */
     take_events(recorder);                               /* of the stop */
     return NULL;
@@ -176,6 +226,19 @@ static void resume_event(void *context, struct bytes bytes) {
     recorder->event_number++;
 }
 
+static void resume_state(void *context, struct bytes bytes) {
+    struct wire_reader r = wire_reader_of(bytes);
+    ((struct recorder *)context)->state = testimony_get_change(&r);
+}
+
+/* A process that was killed ran about one sample longer than its file tells. */
+static void resume_states(struct recorder *recorder) {
+    series_each_note(recorder->series, SERIES_STATES, resume_state, recorder);
+    uint64_t at_ms = least(series_newest_ms(recorder->series) + SERIES_SAMPLE_MS, clock_unix_ms());
+    record_state(recorder, INCIDENTS_DOWN,
+                 at_ms > recorder->state.at_ms ? at_ms : recorder->state.at_ms);
+}
+
 static bool is_saved(const struct recorder *recorder) {
     return recorder->file.path[0] != '\0';
 }
@@ -195,6 +258,7 @@ struct recorder *recorder_new(const struct debug_server_config *config, struct h
     history_file_init(&recorder->file, config->history_path);
     history_file_load(&recorder->file, series);
     series_each_note(series, SERIES_EVENTS, resume_event, recorder);
+    resume_states(recorder);
     recorder->load_due_ms = clock_ms() + NODE_LOAD_WINDOW_MS;
     worker_start(&recorder->sampler, "history", run_sampler, recorder);
     if (is_saved(recorder))
@@ -257,5 +321,52 @@ void recorder_read(struct recorder *recorder, struct debug_history *history) {
     series_each_note(recorder->series, SERIES_EVENTS, read_event, history);
     series_each_note(recorder->series, SERIES_LOADS, read_load, history);
     series_each_note(recorder->series, SERIES_FINDINGS, read_finding, history);
+    unlock(recorder);
+}
+
+/* ---- Testifying ---------------------------------------------------------------------------- */
+
+struct hearing {
+    uint64_t from_ms;
+    uint64_t until_ms;
+    struct testimony *testimony;
+};
+
+static void tell_state(void *context, struct bytes bytes) {
+    struct wire_reader r = wire_reader_of(bytes);
+    testimony_add_change(context, testimony_get_change(&r));
+}
+
+static void tell_past_finding(void *context, struct bytes bytes) {
+    const struct hearing *hearing = context;
+    struct wire_reader r = wire_reader_of(bytes);
+    struct incidents_fact fact;
+    if (wire_get_u64(&r) >= hearing->from_ms &&
+        testimony_parse_fact(bytes_of(r.data, r.len), &fact) && fact.from_ms <= hearing->until_ms)
+        testimony_add_fact(hearing->testimony, &fact);
+}
+
+static void tell_finding(const struct node_finding *finding, uint64_t at_ms,
+                         struct testimony *testimony) {
+    uint64_t until_ms = at_ms - finding->over_ms;
+    struct incidents_fact fact = {.severity = finding->severity,
+                                  .is_effect = finding->is_effect,
+                                  .from_ms = until_ms - finding->for_ms,
+                                  .until_ms = finding->over_ms > 0 ? until_ms : INCIDENTS_ONGOING};
+    snprintf(fact.name, sizeof fact.name, "%s", finding->name);
+    snprintf(fact.about, sizeof fact.about, "%s", finding->about);
+    snprintf(fact.section, sizeof fact.section, "%s", finding->section);
+    snprintf(fact.text, sizeof fact.text, "%s", finding->past);
+    testimony_add_fact(testimony, &fact);
+}
+
+void recorder_testify(struct recorder *recorder, uint64_t from_ms, uint64_t until_ms,
+                      struct testimony *testimony) {
+    struct hearing hearing = {from_ms, until_ms, testimony};
+    lock(recorder);
+    series_each_note(recorder->series, SERIES_STATES, tell_state, testimony);
+    series_each_note(recorder->series, SERIES_FINDINGS, tell_past_finding, &hearing);
+    for (size_t i = 0; i < recorder->findings.count; i++)
+        tell_finding(&recorder->findings.list[i], recorder->findings_at_ms, testimony);
     unlock(recorder);
 }

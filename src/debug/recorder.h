@@ -6,6 +6,7 @@
 
 #include "debug/hub.h"
 #include "debug/pages.h"
+#include "debug/testimony.h"
 
 struct recorder;
 
@@ -16,5 +17,9 @@ void recorder_free(struct recorder *recorder);
 
 /* Fill in what is known of `history->range`; the rest of it is empty before. Any thread. */
 void recorder_read(struct recorder *recorder, struct debug_history *history);
+
+/* Adds this node's states, and its findings of that time, to an empty testimony. Any thread. */
+void recorder_testify(struct recorder *recorder, uint64_t from_ms, uint64_t until_ms,
+                      struct testimony *testimony);
 
 #endif

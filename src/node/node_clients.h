@@ -26,6 +26,9 @@ struct node_client_row {
     uint8_t user[KEY_BYTES_MAX];
     size_t user_len; /* 0: nobody has logged in */
     uint64_t measures[NODE_MEASURES];
+    /* In the last NODE_CURRENT_S whole seconds. Only the node itself knows these two. */
+    uint64_t current_requests; /* calls and messages */
+    uint64_t current_bytes;
 };
 
 /* A certificate that a client uses now, or last used within NODE_LOAD_WINDOW_MS. */

@@ -58,6 +58,8 @@ struct peers_handlers {
      * member tells. */
     size_t (*take_tokens)(void *context, uint8_t *data, size_t capacity);
     void (*on_tokens)(void *context, struct bytes bytes);
+    /* What a member has passed to peers_send_survey(). May be NULL. */
+    void (*on_survey)(void *context, raft_id from, struct bytes note);
     /* A peer reports that it has run out of space, or has space again. May be NULL. */
     void (*on_space_changed)(void *context);
     /* A member of a cluster with committed entries invites this blank node to join. */
@@ -232,6 +234,8 @@ void peers_tell(struct peers *peers, const struct node_digest *digest);
 void peers_tell_findings(struct peers *peers, const struct node_findings *findings);
 /* What another node told lately. Returns how many; the list is borrowed until the next event. */
 size_t peers_told(const struct peers *peers, raft_id id, const struct node_finding **ret_list);
+/* Send a note of the debug module to a member. Without a connection, it is dropped. */
+void peers_send_survey(struct peers *peers, raft_id id, struct bytes note);
 /* Send this node's state hashes to the connected peers of its cluster. Once a second. */
 void peers_tell_hashes(struct peers *peers, const struct node_hashes *hashes);
 /* The hashes that a peer sent recently, borrowed until the next event. NULL: it has sent none, as

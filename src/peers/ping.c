@@ -4,7 +4,9 @@
 
 #include "base/wire.h"
 #include "os/clock.h"
+
 #include "peers/digest.h"
+#include <stdlib.h>
 
 /* Together they hold all tokens that a node remembers. */
 #define TOKENS_BYTES_MAX (16 * KIB)
@@ -24,7 +26,7 @@ static void count_traffic(struct peers *peers) {
             rpc_link_take_traffic(link->rpc, &link->peer->traffic);
 }
 
-static bool shares_tokens(const struct peers_link *link) {
+static bool is_trusted_member(const struct peers_link *link) {
     return link && link->handshake.state == HANDSHAKE_OPEN &&
            peers__trusts(link->peers, link->handshake.peer);
 }
@@ -37,7 +39,7 @@ static void tell_tokens(struct peers *peers) {
         len = handlers->take_tokens(handlers->context, bytes + 1, TOKENS_BYTES_MAX);
         for (size_t i = 0; i < peers->peer_count && len > 0; i++) {
             struct peers_link *link = peers__link_seen(peers, peers->peers[i].id);
-            if (shares_tokens(link))
+            if (is_trusted_member(link))
                 peers__link_note(link, bytes_of(bytes, 1 + len));
         }
     }
@@ -57,6 +59,18 @@ void peers_tell(struct peers *peers, const struct node_digest *digest) {
         peers__link_note(link, bytes_of(bytes, len));
         peers__link_note_u64(link, PEERS_PING, clock_us());
     }
+}
+
+void peers_send_survey(struct peers *peers, raft_id id, struct bytes note) {
+    struct peers_link *link = peers__link_seen(peers, id);
+    if (!is_trusted_member(link))
+        return;
+    uint8_t *bytes = malloc(1 + note.len);
+    CHECK(bytes != NULL);
+    bytes[0] = PEERS_SURVEY;
+    memcpy(bytes + 1, note.data, note.len);
+    peers__link_note(link, bytes_of(bytes, 1 + note.len));
+    free(bytes);
 }
 
 /* ---- Received -------------------------------------------------------------------------------- */
@@ -98,8 +112,13 @@ void peers__take_talk(struct peers_link *link, enum peers_note note, struct byte
         peers__take_findings(link->peer, bytes);
     else if (note == PEERS_HASHES && link->handshake.state == HANDSHAKE_OPEN)
         peers__take_hashes(link->peer, bytes);
-    else if (note == PEERS_TOKENS && link->peers->config.handlers.on_tokens && shares_tokens(link))
+    else if (note == PEERS_TOKENS && link->peers->config.handlers.on_tokens &&
+             is_trusted_member(link))
         link->peers->config.handlers.on_tokens(link->peers->config.handlers.context, bytes);
+    else if (note == PEERS_SURVEY && link->peers->config.handlers.on_survey &&
+             is_trusted_member(link))
+        link->peers->config.handlers.on_survey(link->peers->config.handlers.context,
+                                               link->handshake.peer, bytes);
     else if (note == PEERS_PING && !r.has_failed)
         peers__link_note_u64(link, PEERS_PONG, token);
     else if (note == PEERS_PONG && !r.has_failed)

@@ -14,7 +14,9 @@
 #define EVENT_BLOCKS 10 /* a thousand and more */
 #define LOAD_BLOCKS 24  /* some days */
 #define FINDING_BLOCKS 16
-#define BLOCKS (NEWEST_BLOCKS + MINUTE_BLOCKS + EVENT_BLOCKS + LOAD_BLOCKS + FINDING_BLOCKS)
+#define STATE_BLOCKS 4
+#define BLOCKS \
+    (NEWEST_BLOCKS + MINUTE_BLOCKS + EVENT_BLOCKS + LOAD_BLOCKS + FINDING_BLOCKS + STATE_BLOCKS)
 
 static const char head[] = "phalanx history 2\n";
 
@@ -26,6 +28,7 @@ static const char head[] = "phalanx history 2\n";
 _Static_assert(RING_BLOCK_BYTES <= SERIES_PIECE_BYTES_MAX, "what changes in a block is a piece");
 _Static_assert(SAMPLE_BYTES_MAX <= RING_RECORD_BYTES_MAX, "a sample fits a block");
 _Static_assert(SERIES_BYTES == HEAD_BYTES + BLOCKS * RING_BLOCK_BYTES, "all fits");
+_Static_assert(SERIES_BYTES == SERIES_STATES_AT + STATE_BLOCKS * RING_BLOCK_BYTES, "they are last");
 _Static_assert(SERIES_NOTE_BYTES_MAX <= RING_RECORD_BYTES_MAX, "a note fits a block");
 _Static_assert(EVENT_BLOCKS <= LOAD_BLOCKS && FINDING_BLOCKS <= LOAD_BLOCKS &&
                    LOAD_BLOCKS * RING_BLOCK_BYTES <= SERIES_NOTES_BYTES_MAX,
@@ -190,6 +193,18 @@ uint64_t series_oldest_ms(const struct series *series) {
     return ms == UINT64_MAX ? 0 : ms;
 }
 
+static uint64_t newest_ms(const struct track *track) {
+    struct reader reader = reader_of(track);
+    uint64_t at_ms = 0;
+    while (next_sample(&reader))
+        at_ms = reader.sample.at_ms;
+    return at_ms;
+}
+
+uint64_t series_newest_ms(const struct series *series) {
+    return newest_ms(&series->newest);
+}
+
 void series_each_note(const struct series *series, enum series_notes kind, series_visit *visit,
                       void *context) {
     struct ring_cursor cursor = ring_start(&series->notes[kind]);
@@ -206,11 +221,8 @@ uint8_t *series_memory(struct series *series) {
 
 /* Minutes that an earlier run has begun, and did not end. */
 static void resume_minute(struct series *series) {
-    struct reader reader = reader_of(&series->minutes);
-    uint64_t known_ms = 0;
-    while (next_sample(&reader))
-        known_ms = reader.sample.at_ms;
-    reader = reader_of(&series->newest);
+    uint64_t known_ms = newest_ms(&series->minutes);
+    struct reader reader = reader_of(&series->newest);
     while (next_sample(&reader))
         if (reader.sample.at_ms > known_ms)
             add_to_minute(series, &reader.sample);
@@ -238,6 +250,7 @@ bool series_resume(struct series *series) {
     data = open_ring(&series->notes[SERIES_EVENTS], data, EVENT_BLOCKS);
     data = open_ring(&series->notes[SERIES_LOADS], data, LOAD_BLOCKS);
     data = open_ring(&series->notes[SERIES_FINDINGS], data, FINDING_BLOCKS);
+    data = open_ring(&series->notes[SERIES_STATES], data, STATE_BLOCKS);
     CHECK(data == series->data + SERIES_BYTES);
     resume_minute(series);
     return is_known;
@@ -253,9 +266,12 @@ void series_renew(struct series *series) {
 
 /* The head last, so that a file that has it is complete. */
 static struct bytes take_news(struct series *series) {
-    struct ring *rings[] = {&series->newest.ring, &series->minutes.ring,
-                            &series->notes[SERIES_EVENTS], &series->notes[SERIES_LOADS],
-                            &series->notes[SERIES_FINDINGS]};
+    struct ring *rings[] = {&series->newest.ring,
+                            &series->minutes.ring,
+                            &series->notes[SERIES_EVENTS],
+                            &series->notes[SERIES_LOADS],
+                            &series->notes[SERIES_FINDINGS],
+                            &series->notes[SERIES_STATES]};
     for (size_t i = 0; i < sizeof rings / sizeof rings[0]; i++) {
         struct bytes news = ring_take_news(rings[i]);
         if (news.len > 0)

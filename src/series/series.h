@@ -95,8 +95,8 @@ struct series *series_new(void);
 void series_free(struct series *series);
 
 /* Notes beside the samples: bytes of the caller's, one list of each kind. The oldest give way. */
-enum series_notes { SERIES_EVENTS, SERIES_LOADS, SERIES_FINDINGS };
-#define SERIES_NOTES 3
+enum series_notes { SERIES_EVENTS, SERIES_LOADS, SERIES_FINDINGS, SERIES_STATES };
+#define SERIES_NOTES 4
 #define SERIES_NOTE_BYTES_MAX ((size_t)15 * 1024)
 #define SERIES_NOTES_BYTES_MAX ((size_t)384 * 1024) /* all of one kind */
 
@@ -120,10 +120,14 @@ size_t series_read(const struct series *series, const struct series_range *range
 
 /* The time of the oldest sample; 0: there is none. */
 uint64_t series_oldest_ms(const struct series *series);
+/* Likewise of the sample that was added last. */
+uint64_t series_newest_ms(const struct series *series);
 
 /* ---- In a file ----------------------------------------------------------------------------- */
 
-#define SERIES_BYTES ((size_t)4900 * 1024)
+#define SERIES_BYTES ((size_t)4964 * 1024)
+/* A file may end here, before the notes of SERIES_STATES: it then has none. */
+#define SERIES_STATES_AT ((size_t)4900 * 1024)
 #define SERIES_PIECE_BYTES_MAX ((size_t)16 * 1024)
 
 /* To read a file into, before anything is added. Then series_resume() goes on with what it holds.

@@ -17,6 +17,11 @@
 struct rpc__client_row {
     struct node_client_row shown; /* its measures include the sums of `slots` */
     uint64_t slots[HITTERS_SLOTS][NODE_WINDOW_MEASURES];
+    struct second {
+        uint64_t at_s;
+        uint64_t requests;
+        uint64_t bytes;
+    } seconds[NODE_CURRENT_S + 1]; /* a ring, which includes the second that has begun */
 };
 
 struct rpc__clients {
@@ -48,6 +53,27 @@ static void add(struct rpc__client_row *row, size_t slot, const uint64_t *measur
         row->slots[slot][i] += measures[i];
         row->shown.measures[i] += measures[i];
     }
+}
+
+static void add_now(struct rpc__client_row *row, const uint64_t *measures, uint64_t now_ms) {
+    uint64_t now_s = now_ms / 1000;
+    struct second *second = &row->seconds[now_s % (NODE_CURRENT_S + 1)];
+    if (second->at_s != now_s)
+        *second = (struct second){.at_s = now_s};
+    second->requests += measures[NODE_CALLS] + measures[NODE_MESSAGES];
+    second->bytes += measures[NODE_BYTES];
+}
+
+static struct node_client_row shown_at(const struct rpc__client_row *row, uint64_t now_ms) {
+    struct node_client_row shown = row->shown;
+    for (size_t i = 0; i <= NODE_CURRENT_S; i++) {
+        uint64_t age_s = now_ms / 1000 - row->seconds[i].at_s;
+        if (age_s == 0 || age_s > NODE_CURRENT_S)
+            continue;
+        shown.current_requests += row->seconds[i].requests;
+        shown.current_bytes += row->seconds[i].bytes;
+    }
+    return shown;
 }
 
 static void forget(struct rpc__client_row *row, size_t slot) {
@@ -117,6 +143,7 @@ void rpc__clients_add(struct rpc__clients *clients, const struct rpc__identity *
     pthread_mutex_lock(&clients->lock);
     struct rpc__client_row *row = row_of(clients, who, now_ms);
     add(row, clients->slot % HITTERS_SLOTS, measures);
+    add_now(row, measures, now_ms);
     pthread_mutex_unlock(&clients->lock);
 }
 
@@ -126,6 +153,7 @@ struct rpc__client_row *rpc__clients_open_stream(struct rpc__clients *clients,
     pthread_mutex_lock(&clients->lock);
     struct rpc__client_row *row = row_of(clients, who, now_ms);
     add(row, clients->slot % HITTERS_SLOTS, one_call);
+    add_now(row, one_call, now_ms);
     if (row->shown.measures[NODE_STREAMS] == 0 && clients->stream_row_count >= STREAM_ROWS_MAX)
         row = &clients->rows[0];
     clients->stream_row_count += row->shown.measures[NODE_STREAMS]++ == 0;
@@ -157,7 +185,7 @@ struct node_clients *rpc__clients_read(struct rpc__clients *clients, uint64_t no
     move_window(clients, now_ms);
     for (size_t i = 0; i < clients->count; i++)
         if (memcmp(clients->rows[i].shown.measures, zeros, sizeof zeros) != 0)
-            list->rows[list->count++] = clients->rows[i].shown;
+            list->rows[list->count++] = shown_at(&clients->rows[i], now_ms);
     pthread_mutex_unlock(&clients->lock);
     return list;
 }

@@ -172,11 +172,17 @@ static int by_address(const void *left, const void *right) {
                   ((const struct node_client_row *)right)->address);
 }
 
+/* A client that has just become busy counts as much as one that has been busy for minutes. */
+static uint64_t busyness_of(const struct node_client *client) {
+    return client->current_per_1000s > client->per_1000s ? client->current_per_1000s
+                                                         : client->per_1000s;
+}
+
 /* Keeps the list in order, the busiest first. */
 static void rank(const struct node_client *client, struct node_load *to) {
     size_t at = to->client_count;
     to->client_count += at < NODE_CLIENTS_MAX;
-    for (; at > 0 && to->clients[at - 1].per_1000s < client->per_1000s; at--)
+    for (; at > 0 && busyness_of(&to->clients[at - 1]) < busyness_of(client); at--)
         if (at < NODE_CLIENTS_MAX)
             to->clients[at] = to->clients[at - 1];
     if (at < NODE_CLIENTS_MAX)
@@ -195,6 +201,8 @@ static void read_clients(struct rpc__clients *from, uint64_t now_ms, uint64_t sp
         const uint64_t *measures = row->measures;
         client.per_1000s += (measures[NODE_CALLS] + measures[NODE_MESSAGES]) * 1000000 / span_ms;
         client.bytes_per_s += measures[NODE_BYTES] * 1000 / span_ms;
+        client.current_per_1000s += row->current_requests * 1000 / NODE_CURRENT_S;
+        client.current_bytes_per_s += row->current_bytes / NODE_CURRENT_S;
         client.streams += measures[NODE_STREAMS];
         if (i + 1 < list->count && by_address(row, row + 1) == 0)
             continue;

@@ -93,6 +93,18 @@ static void begins_anew_when_the_file_is_cut(void **state) {
     has_events(1);
 }
 
+static void opens_a_file_without_the_states(void **state) {
+    (void)state;
+    series_add_note(series, SERIES_EVENTS, bytes_of_text("it happened"));
+    save();
+    assert_int_equal(truncate(path, SERIES_STATES_AT), 0);
+    open_again();
+    series_add_note(series, SERIES_STATES, bytes_of_text("a state"));
+    save();
+    open_again();
+    has_events(1);
+}
+
 static void says_why_it_cannot_write(void **state) {
     (void)state;
     assert_int_equal(rmdir(folder), 0);
@@ -109,6 +121,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(keeps_what_was_saved),
         TEST(begins_anew_when_the_file_is_cut),
+        TEST(opens_a_file_without_the_states),
         TEST(says_why_it_cannot_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

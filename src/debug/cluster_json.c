@@ -1,0 +1,217 @@
+/* /debug/cluster: the incidents and the client load of all members, ready to be drawn. */
+#include "debug/pages.h"
+#include "debug/survey.h"
+
+#include <stdlib.h>
+
+#define INCIDENTS_SHOWN_MAX ((size_t)100)
+
+/* ---- Incidents ------------------------------------------------------------------------------- */
+
+static void put_span(struct json *j, uint64_t from_ms, uint64_t until_ms) {
+    json_u64(j, "from_ms", from_ms);
+    json_known(j, "until_ms", until_ms == INCIDENTS_ONGOING ? NODE_UNKNOWN : until_ms);
+}
+
+static void put_other_members(struct json *j, const struct incidents_story *story,
+                              const struct incident *incident) {
+    for (size_t i = 0; i < story->fact_count; i++) {
+        const struct incidents_fact *fact = &story->facts[i];
+        if (fact->incident == incident && fact->is_cause &&
+            strcmp(fact->about, incident->cause.about) != 0)
+            json_text(j, NULL, fact->about);
+    }
+}
+
+static void put_fact(struct json *j, const struct incidents_story *story,
+                     const struct incident *incident, const struct incidents_fact *fact) {
+    json_open(j, NULL, '{');
+    json_text(j, "name", fact->name);
+    json_text(j, "severity", node_severity_name(fact->severity));
+    json_text(j, "about", fact->about);
+    json_text(j, "section", fact->section);
+    json_text(j, "text", fact->text);
+    put_span(j, fact->from_ms, fact->until_ms);
+    json_open(j, "also_on", '[');
+    if (fact == &incident->cause)
+        put_other_members(j, story, incident);
+    json_close(j, ']');
+    json_close(j, '}');
+}
+
+static void put_incident(struct json *j, const struct incidents_story *story,
+                         const struct incident *incident) {
+    json_open(j, NULL, '{');
+    json_open(j, "facts", '[');
+    if (incident->worst)
+        put_fact(j, story, incident, incident->worst);
+    put_fact(j, story, incident, &incident->cause);
+    for (size_t i = 0; i < story->fact_count; i++) {
+        const struct incidents_fact *fact = &story->facts[i];
+        if (fact->incident == incident && !fact->is_cause && fact != incident->worst)
+            put_fact(j, story, incident, fact);
+    }
+    json_close(j, ']');
+    json_close(j, '}');
+}
+
+static void put_incidents(struct json *j, const struct incidents_story *story, uint64_t until_ms) {
+    size_t count = 0;
+    json_open(j, "incidents", '[');
+    for (size_t i = 0; i < story->incident_count; i++)
+        if (incident_lead(story->incidents[i])->from_ms <= until_ms &&
+            count++ < INCIDENTS_SHOWN_MAX)
+            put_incident(j, story, story->incidents[i]);
+    json_close(j, ']');
+    json_u64(j, "incident_count", count);
+}
+
+static void put_alerts(struct json *j, const struct incidents_story *story) {
+    json_open(j, "alerts", '[');
+    for (size_t i = 0; i < story->fact_count; i++) {
+        json_open(j, NULL, '{');
+        json_text(j, "severity", node_severity_name(story->facts[i].severity));
+        put_span(j, story->facts[i].from_ms, story->facts[i].until_ms);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static struct incidents_story story_of(const struct survey_result *result, uint64_t from_ms) {
+    struct incidents_witness witnesses[MEMBERS_MAX + 1];
+    for (size_t i = 0; i < result->count; i++) {
+        const struct survey_member *asked = &result->members[i];
+        const struct testimony *t = asked->testimony;
+        witnesses[i] = (struct incidents_witness){.name = asked->member->name,
+                                                  .is_voter = asked->member->is_voter,
+                                                  .change_count = t ? t->change_count : 0,
+                                                  .changes = t ? t->changes : NULL,
+                                                  .fact_count = t ? t->fact_count : 0,
+                                                  .facts = t ? t->facts : NULL};
+    }
+    return incidents_tell(witnesses, result->count, from_ms);
+}
+
+/* ---- Clients --------------------------------------------------------------------------------- */
+
+/* NULL: that member does not list the address. */
+static const struct node_client *find_client(const struct survey_member *asked,
+                                             const char *address) {
+    for (size_t i = 0; asked->testimony && i < asked->testimony->load.client_count; i++)
+        if (strcmp(asked->testimony->load.clients[i].address, address) == 0)
+            return &asked->testimony->load.clients[i];
+    return NULL;
+}
+
+/* Returns the new count. */
+static size_t add_client(struct node_client *sums, size_t count, const struct node_client *client) {
+    struct node_client *sum = sums;
+    while (sum < sums + count && strcmp(sum->address, client->address) != 0)
+        sum++;
+    if (sum == sums + count) {
+        *sum = *client;
+        return count + 1;
+    }
+    sum->per_1000s += client->per_1000s;
+    sum->current_per_1000s += client->current_per_1000s;
+    sum->current_bytes_per_s += client->current_bytes_per_s;
+    sum->streams += client->streams;
+    return count;
+}
+
+static int busiest_first(const void *left, const void *right) {
+    const struct node_client *a = left, *b = right;
+    if (a->current_per_1000s != b->current_per_1000s)
+        return a->current_per_1000s < b->current_per_1000s ? 1 : -1;
+    if (a->per_1000s != b->per_1000s)
+        return a->per_1000s < b->per_1000s ? 1 : -1;
+    return strcmp(a->address, b->address);
+}
+
+static void put_client(struct json *j, const struct survey_result *result,
+                       const struct node_client *sum) {
+    json_open(j, NULL, '{');
+    json_text(j, "address", sum->address);
+    json_thousandths(j, "per_s", sum->current_per_1000s);
+    json_thousandths(j, "mean_per_s", sum->per_1000s);
+    json_u64(j, "bytes_per_s", sum->current_bytes_per_s);
+    json_u64(j, "streams", sum->streams);
+    json_open(j, "members", '[');
+    for (size_t i = 0; i < result->count; i++) {
+        const struct node_client *client = find_client(&result->members[i], sum->address);
+        if (!client)
+            continue;
+        json_open(j, NULL, '{');
+        json_text(j, "id", result->members[i].member->name);
+        json_thousandths(j, "per_s", client->current_per_1000s);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+    json_close(j, '}');
+}
+
+/* Only the member that a client is connected to counts its requests, so the rates add up. */
+static void put_clients(struct json *j, const struct survey_result *result) {
+    struct node_client sums[(MEMBERS_MAX + 1) * NODE_CLIENTS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < result->count; i++) {
+        const struct testimony *t = result->members[i].testimony;
+        for (size_t at = 0; t && at < t->load.client_count; at++)
+            count = add_client(sums, count, &t->load.clients[at]);
+    }
+    qsort(sums, count, sizeof sums[0], busiest_first);
+    json_open(j, "clients", '[');
+    for (size_t i = 0; i < count; i++)
+        put_client(j, result, &sums[i]);
+    json_close(j, ']');
+}
+
+/* ---- Members --------------------------------------------------------------------------------- */
+
+static void put_down_times(struct json *j, const struct testimony *t,
+                           const struct series_range *range) {
+    json_open(j, "down", '[');
+    for (size_t i = 0; i + 1 < t->change_count; i++) {
+        const struct incidents_change *change = &t->changes[i];
+        if (change->state != INCIDENTS_DOWN || change->at_ms > range->until_ms ||
+            change[1].at_ms < range->from_ms)
+            continue;
+        json_open(j, NULL, '{');
+        put_span(j, change->at_ms, change[1].at_ms);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static void put_member(struct json *j, const struct survey_member *asked,
+                       const struct series_range *range) {
+    json_open(j, NULL, '{');
+    json_text(j, "id", asked->member->name);
+    json_bool(j, "self", asked->member->is_self);
+    if (asked->testimony) {
+        json_bool(j, "is_cut", asked->testimony->is_cut);
+        put_down_times(j, asked->testimony, range);
+        debug__put_load(j, &asked->testimony->load);
+    } else {
+        json_text(j, "problem", asked->problem);
+    }
+    json_close(j, '}');
+}
+
+void debug__print_cluster(const struct survey_result *result, const struct series_range *range,
+                          struct text_writer *w) {
+    struct json j = {.w = w};
+    struct incidents_story story = story_of(result, range->from_ms);
+    json_open(&j, NULL, '{');
+    json_known(&j, "outage_from_ms", story.outage_from_ms ? story.outage_from_ms : NODE_UNKNOWN);
+    put_incidents(&j, &story, range->until_ms);
+    put_alerts(&j, &story);
+    put_clients(&j, result);
+    json_open(&j, "members", '[');
+    for (size_t i = 0; i < result->count; i++)
+        put_member(&j, &result->members[i], range);
+    json_close(&j, ']');
+    json_close(&j, '}');
+    text_put(w, "\n");
+    incidents_story_close(&story);
+}

@@ -1,0 +1,1 @@
+phalanx_room(incidents ROOMS ground)

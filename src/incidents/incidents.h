@@ -1,0 +1,88 @@
+/* Incidents: one account of what went wrong in the cluster, from the records of all members. Pure.
+ *
+ * No single record is enough. A member that was down saw nothing, and a partitioned member saw an
+ * outage while the others served. So each member also records its own state, which corrects what
+ * the others conclude:
+ *
+ * - An outage is a time in which no member was serving.
+ * - A member is absent while it is down, or while others miss it and it is not serving.
+ *
+ * The same records give the same result, whichever member asks. All times are since 1970. */
+#ifndef PHALANX_INCIDENTS_H
+#define PHALANX_INCIDENTS_H
+
+#include "node/node_report.h"
+
+/* ---- What a member records ------------------------------------------------------------------- */
+
+/* The numbers are stored in the history file, and sent to other members. */
+enum incidents_state {
+    INCIDENTS_UNKNOWN = 0,    /* before the record begins */
+    INCIDENTS_DOWN = 1,       /* the process did not run */
+    INCIDENTS_LEADERLESS = 2, /* it ran without a connection to a leader, or to a quorum */
+    INCIDENTS_SERVING = 3,
+};
+
+/* A state lasts until the next change. */
+struct incidents_change {
+    uint64_t at_ms;
+    enum incidents_state state;
+};
+
+/* INCIDENTS_SERVING or INCIDENTS_LEADERLESS. */
+enum incidents_state incidents_state_of(const struct node_status *status,
+                                        const struct node_report *report);
+
+/* The end of something that has not ended. */
+#define INCIDENTS_ONGOING UINT64_MAX
+
+/* A finding and its time. The fields are those of node_finding; `text` is in the past tense. */
+struct incidents_fact {
+    char name[32];
+    enum node_severity severity;
+    bool is_effect;
+    char about[NAME_BYTES_MAX];
+    char section[16];
+    char text[256];
+    uint64_t from_ms;
+    uint64_t until_ms;
+    /* incidents_tell() sets these two. */
+    const struct incident *incident;
+    bool is_cause;
+};
+
+/* A member and its record. Both lists are empty if it could not be asked. */
+struct incidents_witness {
+    const char *name;
+    bool is_voter;
+    size_t change_count;
+    const struct incidents_change *changes; /* the oldest first */
+    size_t fact_count;
+    const struct incidents_fact *facts;
+};
+
+/* ---- What follows from all records ----------------------------------------------------------- */
+
+struct incident {
+    struct incidents_fact cause;        /* if several members had it, it spans all their times */
+    const struct incidents_fact *worst; /* an effect that was graver; NULL: none was */
+};
+
+/* The fact that an incident is named after. */
+const struct incidents_fact *incident_lead(const struct incident *incident);
+
+struct incidents_story {
+    size_t fact_count;
+    struct incidents_fact *facts; /* each once: causes first, and then the oldest */
+    size_t incident_count;
+    struct incident **incidents; /* those that have ended: the worst first, and then the newest */
+    uint64_t outage_from_ms;     /* when the current outage began; 0: there is none */
+    struct incident *memory;
+};
+
+/* Tells what has not ended before `from_ms`. Borrows the witnesses for the call. */
+struct incidents_story incidents_tell(const struct incidents_witness *witnesses, size_t count,
+                                      uint64_t from_ms);
+void incidents_story_close(struct incidents_story *story);
+
+#endif

@@ -1,0 +1,240 @@
+/* One account of a failure from the records of three members. Times are in seconds. */
+#include "incidents/incidents.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { A, B, C, MEMBERS };
+
+#define NOW (INCIDENTS_ONGOING / 1000)
+
+static struct incidents_change changes[MEMBERS][16];
+static struct incidents_fact facts[MEMBERS][16];
+static struct incidents_witness witnesses[MEMBERS];
+
+static void enters(size_t member, enum incidents_state state, uint64_t at_s) {
+    changes[member][witnesses[member].change_count++] =
+        (struct incidents_change){1000 * at_s, state};
+}
+
+static int begin_with_all_serving(void **state) {
+    static const char *const names[] = {"a", "b", "c"};
+    (void)state;
+    for (size_t i = 0; i < MEMBERS; i++) {
+        witnesses[i] = (struct incidents_witness){names[i], .is_voter = true, .changes = changes[i],
+                                                  .facts = facts[i]};
+        enters(i, INCIDENTS_SERVING, 1);
+    }
+    return 0;
+}
+
+static void is_in(size_t member, enum incidents_state state, uint64_t from_s, uint64_t until_s) {
+    enters(member, state, from_s);
+    enters(member, INCIDENTS_SERVING, until_s);
+}
+
+static void cannot_be_asked(size_t member) {
+    witnesses[member].change_count = witnesses[member].fact_count = 0;
+}
+
+static const struct incidents_fact outage = {"PhalanxNoLeader", NODE_CRITICAL, true,
+                                             .text = "no quorum"};
+static const struct incidents_fact edge = {"PhalanxNoFailureLeft", NODE_CRITICAL, true,
+                                           .text = "edge"};
+static const struct incidents_fact away = {"PhalanxVoterAway", NODE_WARNING, true, .text = "away"};
+static const struct incidents_fact slow = {"PhalanxSlowDisk", .text = "slow"};
+static const struct incidents_fact full = {"PhalanxDiskFull", NODE_CRITICAL, .text = "full"};
+static const struct incidents_fact rotation = {"PhalanxKeyRotation", .text = "rotation"};
+static const struct incidents_fact commits = {"PhalanxSlowCommits", .is_effect = true,
+                                              .text = "commits"};
+
+static void records(size_t member, const struct incidents_fact *kind, const char *about,
+                    uint64_t from_s, uint64_t until_s) {
+    struct incidents_fact *fact = &facts[member][witnesses[member].fact_count++];
+    *fact = *kind;
+    snprintf(fact->about, sizeof fact->about, "%s", about);
+    snprintf(fact->text, sizeof fact->text, "%.20s%s%s", kind->text, *about ? " " : "", about);
+    fact->from_ms = 1000 * from_s;
+    fact->until_ms = until_s == NOW ? INCIDENTS_ONGOING : 1000 * until_s;
+}
+
+static void print_fact(FILE *file, const char *separator, const struct incidents_fact *fact) {
+    fprintf(file, "%s%s %d-", separator, fact->text, (int)(fact->from_ms / 1000));
+    if (fact->until_ms != INCIDENTS_ONGOING)
+        fprintf(file, "%d", (int)(fact->until_ms / 1000));
+}
+
+/* A line for each incident: its worst fact, and then the others. */
+static void print_story(FILE *file, const struct incidents_story *story) {
+    for (size_t i = 0; i < story->incident_count; i++) {
+        const struct incident *incident = story->incidents[i];
+        print_fact(file, "", incident_lead(incident));
+        if (incident->worst)
+            print_fact(file, "; ", &incident->cause);
+        for (const struct incidents_fact *fact = story->facts;
+             fact < story->facts + story->fact_count; fact++)
+            if (fact->incident == incident && !fact->is_cause && fact != incident->worst)
+                print_fact(file, "; ", fact);
+        fputc('\n', file);
+    }
+    if (story->outage_from_ms != 0)
+        fprintf(file, "outage since %d\n", (int)(story->outage_from_ms / 1000));
+}
+
+static void all_tell(const char *expected) {
+    for (size_t first = 0; first < MEMBERS; first++) {
+        char text[1024] = "";
+        const struct incidents_witness turned[] = {witnesses[first],
+                                                   witnesses[(first + 1) % MEMBERS],
+                                                   witnesses[(first + 2) % MEMBERS]};
+        struct incidents_story story = incidents_tell(turned, MEMBERS, 0);
+        FILE *file = fmemopen(text, sizeof text, "w");
+        print_story(file, &story);
+        fclose(file);
+        incidents_story_close(&story);
+        assert_string_equal(text, expected);
+    }
+}
+
+#define TWO_DOWN "no quorum, so writes were unavailable: 2 of 3 voters were not running "
+
+static void an_outage_is_one_although_its_survivor_restarted(void **state) {
+    (void)state;
+    is_in(C, INCIDENTS_DOWN, 100, 162);
+    is_in(B, INCIDENTS_DOWN, 115, 162);
+    enters(A, INCIDENTS_LEADERLESS, 115);
+    enters(A, INCIDENTS_DOWN, 142);
+    is_in(A, INCIDENTS_LEADERLESS, 146, 162);
+    records(B, &edge, "", 101, 115);
+    records(A, &outage, "", 146, 163);
+    all_tell(TWO_DOWN
+             "115-162; c was not running 100-162; edge 101-115; b was not running 115-162\n");
+}
+
+static void a_restarted_survivor_knows_when_the_outage_began(void **state) {
+    (void)state;
+    cannot_be_asked(B);
+    cannot_be_asked(C);
+    enters(A, INCIDENTS_LEADERLESS, 115);
+    enters(A, INCIDENTS_DOWN, 142);
+    enters(A, INCIDENTS_LEADERLESS, 146);
+    all_tell("outage since 115\n");
+}
+
+static void a_partitioned_member_reports_no_outage(void **state) {
+    (void)state;
+    is_in(C, INCIDENTS_LEADERLESS, 100, 130);
+    records(C, &outage, "", 101, 131);
+    records(C, &away, "a", 99, 131);
+    records(C, &away, "b", 99, 131);
+    records(A, &away, "c", 99, 131);
+    all_tell("away c 100-130\n");
+}
+
+static void a_partition_of_all_is_an_outage(void **state) {
+    (void)state;
+    for (size_t i = 0; i < MEMBERS; i++)
+        is_in(i, INCIDENTS_LEADERLESS, 100 + i, 130 + i);
+    records(C, &outage, "", 102, 132);
+    all_tell("no quorum 102-130\n");
+}
+
+static void a_stop_of_all_members_is_an_outage(void **state) {
+    (void)state;
+    for (size_t i = 0; i < MEMBERS; i++)
+        is_in(i, INCIDENTS_DOWN, 100, 108);
+    all_tell("writes were unavailable: no voter was running 100-108\n");
+}
+
+static void a_member_that_was_down_alone_infers_no_outage(void **state) {
+    (void)state;
+    cannot_be_asked(B);
+    cannot_be_asked(C);
+    is_in(A, INCIDENTS_DOWN, 100, 200);
+    all_tell("a was not running 100-200\n");
+}
+
+static void a_rolling_restart_is_no_incident(void **state) {
+    (void)state;
+    is_in(C, INCIDENTS_DOWN, 100, 105);
+    is_in(B, INCIDENTS_DOWN, 110, 115);
+    is_in(A, INCIDENTS_DOWN, 120, 125);
+    is_in(B, INCIDENTS_LEADERLESS, 120, 123);
+    is_in(C, INCIDENTS_LEADERLESS, 120, 123);
+    all_tell("");
+}
+
+static void findings_without_states_are_taken_as_they_are(void **state) {
+    (void)state;
+    for (size_t i = 0; i < MEMBERS; i++)
+        cannot_be_asked(i);
+    records(A, &outage, "", 100, 130);
+    records(A, &away, "left", 300, 330);
+    all_tell("no quorum 100-130\naway left 300-330\n");
+}
+
+static void two_failures_are_two_incidents(void **state) {
+    (void)state;
+    records(C, &rotation, "c", 90, NOW);
+    is_in(A, INCIDENTS_DOWN, 100, 115);
+    is_in(B, INCIDENTS_DOWN, 125, 140);
+    records(C, &edge, "", 101, 115);
+    records(C, &edge, "", 126, 140);
+    all_tell("edge 126-140; b was not running 125-140\nedge 101-115; a was not running 100-115\n");
+}
+
+static void one_cause_hides_no_second_outage(void **state) {
+    (void)state;
+    records(A, &slow, "a", 90, 200);
+    for (size_t i = 0; i < MEMBERS; i++) {
+        is_in(i, INCIDENTS_LEADERLESS, 100, 110);
+        is_in(i, INCIDENTS_LEADERLESS, 113, 120);
+    }
+    all_tell("writes were unavailable: there was no leader 113-120\n"
+             "writes were unavailable: there was no leader 100-110; slow a 90-200\n");
+}
+
+static void an_effect_joins_its_cause_and_the_worst_comes_first(void **state) {
+    (void)state;
+    records(A, &commits, "a", 660, 840);
+    records(A, &slow, "a", 600, 720);
+    records(B, &slow, "a", 601, 721);
+    records(A, &slow, "a", 780, 840); /* it had not ended */
+    records(A, &full, "a", 1800, 2040);
+    records(A, &commits, "a", 3000, 3120);
+    all_tell("full a 1800-2040\ncommits a 3000-3120\nslow a 600-840; commits a 660-840\n");
+}
+
+static void only_the_same_cause_at_the_same_time_is_folded(void **state) {
+    (void)state;
+    records(A, &rotation, "a", 600, 720);
+    records(A, &rotation, "b", 660, 1000); /* the longest */
+    records(A, &rotation, "c", 900, 1200);
+    records(A, &slow, "b", 600, 720);
+    records(A, &rotation, "b", 3000, 3120);
+    records(A, &slow, "c", 660, NOW); /* it must not hide what has ended */
+    all_tell("rotation b 3000-3120\nrotation b 600-1200\nslow b 600-720\n");
+}
+
+int main(void) {
+#define TEST(name) cmocka_unit_test_setup(name, begin_with_all_serving)
+    const struct CMUnitTest tests[] = {
+        TEST(an_outage_is_one_although_its_survivor_restarted),
+        TEST(a_restarted_survivor_knows_when_the_outage_began),
+        TEST(a_partitioned_member_reports_no_outage),
+        TEST(a_partition_of_all_is_an_outage),
+        TEST(a_stop_of_all_members_is_an_outage),
+        TEST(a_member_that_was_down_alone_infers_no_outage),
+        TEST(a_rolling_restart_is_no_incident),
+        TEST(findings_without_states_are_taken_as_they_are),
+        TEST(two_failures_are_two_incidents),
+        TEST(one_cause_hides_no_second_outage),
+        TEST(an_effect_joins_its_cause_and_the_worst_comes_first),
+        TEST(only_the_same_cause_at_the_same_time_is_folded),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
