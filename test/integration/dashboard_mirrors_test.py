@@ -2,9 +2,11 @@
 """The dashboard's list of mirrors stays short, and never shows old reports as current."""
 
 import json
+import signal
 import time
 
 from support import expect, main, test
+from support.background import Background
 from support.browser import Browser, find_browser
 from support.cluster import STEADY
 from support.queue import grant
@@ -17,7 +19,10 @@ IS_STALE = "document.getElementById('data-stale').checkVisibility()"
 
 
 def put_reports(node, names, state, **fields):
-    report = json.dumps({"state": state, "revision": 7, "target_revision": 7, "output": "", **fields})
+    """About an empty folder, or one with so many `keys`."""
+    cluster_id = json.loads(node.http("/debug/status")[1])["cluster"]["id"]
+    report = json.dumps({"state": state, "revision": 7, "target_revision": 7, "keys": 0, "cluster_id": cluster_id,
+                         "output": "", **fields})
     client = node.client()
     lease = grant(client)
     for name in names:
@@ -41,7 +46,7 @@ def many_hosts_fold_into_one_line_with_their_age(story):
     node = story.server(DEBUG_KEYS="on").start()
     node.client().put("c/site.conf", "1")
     at_ms = int(time.time() - 3 * 3600) * 1000
-    put_reports(node, [f"web-{n}" for n in range(62)], "loaded", verdict_at_ms=at_ms)
+    put_reports(node, [f"web-{n}" for n in range(62)], "loaded", verdict_at_ms=at_ms, keys=1)
     browser = open_data_tab(story, node)
     wait_for_text(browser, "62 hosts, 0 failed, 62 loaded revision 7 (3 h ")
     expect(browser.evaluate(ROWS) == 0)
@@ -80,6 +85,24 @@ def reports_are_followed_in_a_store_that_is_too_large_to_follow(story):
     wait_for_text(browser, "loaded revision 7")
     put_reports(node, ["web-1"], "rejected")
     wait_for_text(browser, "rejected revision 7")
+
+
+@test
+def a_stopped_mirror_is_behind_once_its_folder_changes(story):
+    find_browser()
+    node = story.server(DEBUG_KEYS="on").start()
+    Shell(node.address).ok("import", "-timeout", "60s", stdin=b"".join(b"c/%d\t1\n" % n for n in range(3000)))
+    mirror = Background(story, node.address, "mirror", "c/", "etc", "-report", "-hostname", "web", "-ttl", "10m")
+    browser = open_data_tab(story, node)
+    browser.wait(IS_GREEN, "a current report", 60)
+    mirror.send_signal(signal.SIGSTOP)
+    node.client().delete("c/1")
+    wait_for_text(browser, "1 host, 0 failed, 1 behind.")
+    expect(not browser.evaluate(IS_GREEN) and "behind: loaded revision" in browser.text("#mirrors"))
+    browser.evaluate("document.getElementById('tab-overview').click()")
+    browser.wait("document.getElementById('mirrors-alert').innerText.includes('1 of 1 mirror behind. web')", "the alert")
+    mirror.send_signal(signal.SIGCONT)
+    browser.wait("document.getElementById('mirrors-alert').hidden", "the end of the alert")
 
 
 if __name__ == "__main__":

@@ -607,17 +607,17 @@ def it_says_what_is_wrong_and_where(story):
     expect_quiet(browser)
 
 
-def was(name, minutes, text, effect=False, severity="warning"):
+def was(name, minutes, text, also_on=()):
     """Of the past, from and until so many minutes."""
-    return {**finding(name, severity), "text": text, "effect": effect, "from_ms": minutes[0] * 60000,
-            "until_ms": minutes[1] * 60000}
+    return {**finding(name), "text": text, "also_on": also_on, "from_ms": minutes[0] * 60000,
+            "until_ms": minutes[1] and minutes[1] * 60000}
 
 
 SHOW_INCIDENTS = """import('/dashboard.js').then(({ createIncidents }) => {
     const ways = [];
-    createIncidents((atMs) => ways.push(atMs))({ past: PAST, atMs: null, nowMs: 6000000, range: '1h' });
+    createIncidents((atMs) => ways.push(atMs))({ cluster: CLUSTER, atMs: 3000000, nowMs: 6000000, range: '1h' });
     const items = [...document.querySelectorAll('#incidents li')];
-    const said = items.map(({ children: [, link, , then] }) => [link.innerText, then.innerText]);
+    const said = items.map(({ children: [, ...parts] }) => parts.map((part) => part.innerText));
     items[0].querySelector('a').click();
     return [said, ways, location.hash];
 })"""
@@ -626,44 +626,16 @@ SHOW_INCIDENTS = """import('/dashboard.js').then(({ createIncidents }) => {
 @test
 def it_says_what_was_wrong_before_and_leads_there(story):
     browser = look_at(story, story.cluster(1).start()["a"])
-    past = [was("SlowCommits", (11, 14), "writes took a second", effect=True),
-            was("SlowDisk", (10, 12), "the disk was slow"),
-            was("SlowDisk", (13, 14), "the disk was very slow"),  # it had not ended
-            was("DiskFull", (30, 34), "the disk was full", severity="critical"),
-            was("VoterAway", (50, 52), "node-1 was unreachable", effect=True)]
-    said, ways, part = browser.evaluate(SHOW_INCIDENTS.replace("PAST", json.dumps(past)))
-    expect(said == [["the disk was full", ""], ["node-1 was unreachable", ""],
-                    ["the disk was very slow", "at the same time: writes took a second"]], said)
+    incidents = [[was("DiskFull", (30, 34), "the disk was full"), was("Away", (31, None), "b was away")],
+                 [was("Later", (49, 51), "it ended after the moment that is shown")],
+                 [was("Rotation", (10, 12), "a had two keys", ["b", "c"])]]
+    cluster = {"incidents": [{"facts": facts} for facts in incidents], "incident_count": 3, "members": []}
+    said, ways, part = browser.evaluate(SHOW_INCIDENTS.replace("CLUSTER", json.dumps(cluster)))
+    expect(said == [["the disk was full", "for 4 min 0 s, 00:30:00 UTC to 00:34:00 UTC, 1 h 6 min ago [DiskFull]",
+                     "at the same time: b was away (not over yet)"],
+                    ["a had two keys", "for 2 min 0 s, 00:10:00 UTC to 00:12:00 UTC, 1 h 28 min ago [Rotation]",
+                     "also on b, c"]], said)
     expect((ways, part) == ([32 * 60000], "#peers"), ways, part)
-    expect_quiet(browser)
-
-
-@test
-def an_incident_leads_with_its_outage_and_its_times(story):
-    browser = look_at(story, story.cluster(1).start()["a"])
-    edge = was("PhalanxNoFailureLeft", (40, 42), "one more failure", effect=True, severity="critical")
-    outage = was("PhalanxNoLeader", (42, 43), "no quorum", effect=True, severity="critical")
-    away = was("PhalanxVoterAway", (40, 44), "b was unreachable", effect=True)
-    full = was("PhalanxDiskFull", (60, 64), "the disk was full", severity="critical")
-    for others, note in (([edge, away], "one more failure; b was unreachable"),
-                         ([away, edge], "b was unreachable; one more failure"),
-                         ([was("PhalanxSlowDisk", (41, 45), "a slow disk")], "a slow disk")):
-        script = SHOW_INCIDENTS.replace("PAST", json.dumps([*others, outage, full]))
-        said, ways, row = browser.evaluate(script.replace("location.hash", "items[0].innerText"))
-        expect(said == [["no quorum", f"at the same time: {note}"], ["the disk was full", ""]], said)
-        expect("00:42:00 UTC to 00:43:00" in row and "PhalanxNoLeader" in row, row)
-        expect(ways[0] == 42.5 * 60000, ways)
-    expect_quiet(browser)
-
-
-@test
-def a_lasting_cause_hides_no_outage(story):
-    browser = look_at(story, story.cluster(1).start()["a"])
-    past = [was("PhalanxCertificates", (1, 100), "a certificate expires"),
-            *(was("PhalanxNoLeader", (minute, minute + 1), f"outage {minute}", effect=True, severity="critical")
-              for minute in (40, 42))]
-    said, _, _ = browser.evaluate(SHOW_INCIDENTS.replace("PAST", json.dumps(past)))
-    expect(said == [["outage 42", ""], ["outage 40", "at the same time: a certificate expires"]], said)
     expect_quiet(browser)
 
 
@@ -695,50 +667,6 @@ def one_key_rotation_is_one_past_incident(story):
     rows = "[...document.querySelectorAll('#incidents li')].map((li) => li.innerText).filter((t) => /2 keys/.test(t))"
     browser.wait(f"['n0', 'n1', 'n2'].every((name) => {rows}.join().includes(name))", "that all members are named")
     expect(len(browser.evaluate(rows)) == 1, browser.evaluate(rows))
-
-
-@test
-def only_the_same_cause_at_the_same_time_is_folded(story):
-    browser = look_at(story, story.cluster(1).start()["a"])
-    past = [{**was(name, minutes, f"{name} of {member}"), "about": member} for name, member, minutes in (
-        ("Rotation", "a", (10, 12)), ("Rotation", "b", (11, 16)), ("Rotation", "c", (15, 20)),
-        ("SlowDisk", "b", (10, 12)), ("Rotation", "b", (50, 52)),
-        ("SlowDisk", "c", (11, 100)))]  # it continues, and must not hide what has ended
-    said, _, _ = browser.evaluate(SHOW_INCIDENTS.replace("PAST", json.dumps(past)))
-    expect(said == [["Rotation of b", ""], ["Rotation of b", "also on a, c"], ["SlowDisk of b", ""]], said)
-    expect_quiet(browser)
-
-
-@test
-def a_folded_incident_names_the_member_that_it_affected_longest(story):
-    browser = look_at(story, story.cluster(1).start()["a"])
-    past = [{**was("DiskFull", minutes, f"the disk of {member} was full"), "about": member}
-            for member, minutes in (("a", (10, 11)), ("b", (11, 70)), ("c", (12, 13)))]
-    said, ways, _ = browser.evaluate(SHOW_INCIDENTS.replace("PAST", json.dumps(past)))
-    expect((said, ways) == ([["the disk of b was full", "also on a, c"]], [40 * 60000]), said, ways)
-    expect_quiet(browser)
-
-
-# What the page's history says once a finding has left the status, and the server was not asked again.
-JUST_OVER = """import('/dashboard.js').then(({ createHistory, incidentsOf }) => {
-    const history = createHistory({ tell() {}, changed() {} });
-    history.add(BEFORE);
-    history.look(3600000, null);
-    history.add(AFTER);
-    return incidentsOf(history.stretch().past).map(({ cause, effects }) => [cause.text, effects.length]);
-})"""
-
-
-@test
-def a_cause_that_has_just_ended_is_not_missing(story):
-    browser = look_at(story, story.cluster(1).start()["a"])
-    cause = {**finding("SlowDisk"), "effect": False, "over_ms": 60000}
-    effect = {**finding("FollowerBehind"), "effect": True, "over_ms": 70000}
-    before = judged(cause, effect)
-    after = {**judged(), "as_of_ms": before["as_of_ms"] + 1000}
-    said = browser.evaluate(JUST_OVER.replace("BEFORE", json.dumps(before)).replace("AFTER", json.dumps(after)))
-    expect(said == [["this is SlowDisk", 1]], said)
-    expect_quiet(browser)
 
 
 SHOW_LOAD = """import('/dashboard.js').then(({ modelOf, createClients }) => {

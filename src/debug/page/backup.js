@@ -1,4 +1,4 @@
-// The backup on the timeline: the restorable span, the lag, and the command for the selected moment.
+// The backup: its state at the top of the page, and on the timeline the restorable span, the lag, and the command for the selected moment.
 
 import { byId, setAttributes, setText } from './dom.js';
 import { dayAndClock, duration, iso } from './format.js';
@@ -22,9 +22,26 @@ function drawSpan(span, { fromMs, untilMs }) {
   setAttributes(byId('backup-bar'), { x: `${left}%`, width: `${right - left}%` });
 }
 
+function summaryOf({ backup, findings }) {
+  const finding = findings.find(({ name, over_ms: overMs }) => name === 'PhalanxBackup' && !overMs);
+  if (!backup) return { word: 'off', note: 'BACKUP_URL is not set', tone: 'warn' };
+  if (finding || backup.problem) return { word: 'failing', note: `lag ${duration(backup.lag_ms)}`, tone: 'bad', title: finding?.text ?? backup.problem };
+  if (backup.from_ms === null) return { word: 'starting', note: 'nothing is restorable yet', tone: 'warn' };
+  return { word: 'on', note: `lag ${duration(backup.lag_ms)}` };
+}
+
+function showSummary(status) {
+  const { word, note, tone, title } = summaryOf(status);
+  setText(byId('figure-backup'), word);
+  setAttributes(byId('figure-backup'), { 'data-tone': tone, title });
+  setText(byId('figure-backup-note'), note);
+}
+
 // `status` is the newest one; `stretch` is as for the lanes.
 export function showBackup(status, stretch) {
-  byId('backup').hidden = !status.backup;
+  showSummary(status);
+  byId('backup-off').hidden = Boolean(status.backup);
+  byId('backup-on').hidden = !status.backup;
   byId('lane-backup').hidden = !status.backup;
   if (!status.backup) return;
   const { atMs } = stretch;

@@ -1,18 +1,23 @@
-// Says that the page shows a moment of the past, and leads back to now.
+// Says that the page shows a moment of the past, how the cluster is now, and leads back to now.
 
-import { byId, setText } from './dom.js';
+import { byId, setAttributes, setText } from './dom.js';
 import { dayAndClock, duration } from './format.js';
 
 export function createBanner(goNow) {
-  byId('to-now').addEventListener('click', goNow);
-  // `isKnown`: there is a status of that moment, or there may be.
-  return function show({ atMs, nowMs, isKnown }) {
+  byId('to-now').addEventListener('click', () => {
+    goNow();
+    byId('slider').focus({ preventScroll: true }); // the button is gone
+  });
+  // `gap` says why there is no status of that moment, or is null. `health` is the present one.
+  return function show({ atMs, nowMs, gap, health }) {
     const isPast = atMs !== null;
     document.body.classList.toggle('is-past', isPast);
-    document.body.classList.toggle('is-blank', isPast && !isKnown);
+    document.body.classList.toggle('is-blank', isPast && gap !== null);
     byId('past').hidden = !isPast;
     if (!isPast) return;
     setText(byId('past-when'), dayAndClock(atMs));
-    setText(byId('past-ago'), isKnown ? `${duration(nowMs - atMs)} ago` : 'this node has no data for that time');
+    setText(byId('past-ago'), gap ?? `${duration(Math.max(nowMs - atMs, 0))} ago`);
+    setText(byId('past-health'), `Now: ${health.word}`);
+    setAttributes(byId('past-health'), { 'data-tone': health.tone, title: health.text });
   };
 }

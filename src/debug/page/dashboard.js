@@ -4,10 +4,11 @@ import { showBackup } from './backup.js';
 import { createBanner } from './banner.js';
 import { createCharts } from './charts.js';
 import { createClients } from './clients.js';
+import { createCluster, downTimesOf } from './cluster.js';
 import { createData } from './data.js';
 import { byId } from './dom.js';
-import { asPast } from './findings.js';
-import { showDoubt, showGlance, showLive, showLost } from './glance.js';
+import { keepFocusIn } from './focus.js';
+import { showDoubt, showGlance, showLive, showLost, showNoData } from './glance.js';
 import { createGossip } from './gossip.js';
 import { createHistory, indexAt } from './history.js';
 import { createIncidents } from './incidents.js';
@@ -29,12 +30,14 @@ import { RANGES, createView } from './view.js';
 
 const view = createView(showAll);
 const past = createHistory({ tell: (event) => timeline.add(event), changed: showAll });
+const cluster = createCluster(showAll);
 const go = (atMs) => view.go({ atMs });
 const glance = (atMs) => view.glance({ atMs });
+const step = (atMs) => view.step({ atMs });
 
 const panels = [showGlance, createTopology(), createMatrix(), createSpans(), createPeers(), createLogs(), createClients()];
 const panelsOfNow = [showStart, showProtections, createReads(), showStore, createGossip()];
-const stretches = [createLanes({ glance, go }), createCharts(go)];
+const stretches = [createLanes({ glance, go, step }), createCharts(go)];
 const showIncidents = createIncidents(go);
 const showBanner = createBanner(() => go(null));
 const timeline = createTimeline(go);
@@ -44,6 +47,7 @@ const data = createData(showAll);
 let newest = null; // status
 let shown = null; // model
 let lostBy = null; // why the stream has ended
+let gap = null; // why the moment that is shown has no status
 
 function namesIn(moments) {
   const ids = new Set(moments.flatMap(({ status }) => (status ? status.mesh.map(({ id }) => id) : [])));
@@ -51,31 +55,51 @@ function namesIn(moments) {
 }
 
 function showMoment(status, isNow) {
-  shown = modelOf(status);
+  shown = modelOf(status, isNow ? cluster.get() : null);
   panels.forEach((show) => show(shown));
   if (isNow) panelsOfNow.forEach((show) => show(shown));
 }
 
-function showAll() {
-  if (!newest) return;
-  if (data.isOpen()) {
-    showGlance(modelOf(newest));
-    return;
-  }
+function whyNoStatus(atMs) {
+  const { id } = newest.node;
+  const wasDown = downTimesOf(cluster.get(), id).some((time) => time.from_ms <= atMs && atMs <= time.until_ms);
+  return wasDown ? `${id} was not running: open another node's page` : 'this node has no data for that time';
+}
+
+// What follows the stream even while the page shows the past.
+function showPresent() {
+  const { atMs, range } = view.get();
+  if (lostBy && atMs === null) showDoubt(lostBy, shown);
+  if (!newest || data.isOpen()) return;
+  const health = lostBy ? { word: 'Unknown', tone: 'warn', text: lostBy } : modelOf(newest).health;
+  showBanner({ atMs, nowMs: newest.as_of_ms, gap, health });
+  const { untilMs } = past.stretch();
+  if (!lostBy) cluster.look(untilMs - RANGES[range], untilMs);
+}
+
+function showOverview() {
   const { atMs, range } = view.get();
   past.look(RANGES[range], atMs);
-  const { moments, past: wrong, ...edges } = past.stretch();
+  const { moments, ...edges } = past.stretch();
   const index = indexAt(moments, atMs);
   const status = atMs === null ? newest : moments[index]?.status;
   if (status) showMoment(status, atMs === null);
-  const stretch = { ...edges, moments, index, atMs, ids: namesIn([...moments, { status: newest }]), findings: shown?.findings ?? [], events: timeline.lines() };
+  gap = status || !edges.isComplete ? null : whyNoStatus(atMs);
+  if (gap) showNoData(gap);
+  const ids = namesIn([...moments, { status: newest }]);
+  const stretch = { ...edges, moments, index, atMs, ids, cluster: cluster.get(), findings: shown?.findings ?? [], events: timeline.lines() };
   stretches.forEach((show) => show(stretch));
   showBackup(newest, stretch);
-  showIncidents({ past: [...wrong, ...asPast(newest)], atMs, range, nowMs: newest.as_of_ms });
+  showIncidents({ cluster: cluster.get(), atMs, range, nowMs: newest.as_of_ms });
   [timeline, log].forEach(({ look }) => look(view.get()));
-  if (lostBy && atMs === null) showDoubt(lostBy, shown);
-  showBanner({ atMs, nowMs: newest.as_of_ms, isKnown: Boolean(status) || !edges.isComplete });
+  showPresent();
   byId('range').value = range;
+}
+
+function showAll() {
+  if (!newest) return;
+  if (data.isOpen()) showGlance(modelOf(newest));
+  else showOverview();
 }
 
 function takeStatus(status) {
@@ -87,6 +111,7 @@ function takeStatus(status) {
   data.show(status);
   // A moment of the past stands still.
   if (isFirst || view.get().atMs === null) showAll();
+  else showPresent();
 }
 
 function createRanges() {
@@ -95,6 +120,7 @@ function createRanges() {
 }
 
 createRanges();
+document.querySelectorAll('.answers, #main').forEach((root) => keepFocusIn(root));
 openStream('debug/events', {
   event(type, value) {
     if (type === 'status') takeStatus(value);
@@ -103,6 +129,6 @@ openStream('debug/events', {
   lost(reason) {
     lostBy = reason;
     showLost(newest?.as_of_ms ?? null);
-    if (view.get().atMs === null) showDoubt(reason, shown);
+    showPresent();
   },
 });

@@ -87,7 +87,7 @@ export function createData(leftTab) {
   const [folders, locks, leases] = [createFolders(), createLocks(), createLeases()].map((panel) => ({ ...panel, isScan: true, isAllowed: values.isAllowed }));
   const scans = createScans();
   const mirrors = createMirrors(() => ({ nowMs: status.as_of_ms, isStale: hasFailed || !status.verdicts.serves_reads.ok }));
-  const updateAlert = createMirrorsAlert(fetchBody);
+  const updateAlert = createMirrorsAlert();
   let place = null;
   let status = null;
   let shown = null; // the state of the store when it was loaded; null: nothing is

@@ -1,7 +1,8 @@
 // Keeps the keyboard's place when an update removes or hides the element that has the focus. Browsers would drop the
 // focus, and some then begin again at the top of the page.
 
-const isShown = (node) => node.isConnected && node.checkVisibility();
+// A link without a target cannot have the focus either.
+const isShown = (node) => node.isConnected && node.checkVisibility() && !node.matches('a:not([href], [tabindex])');
 
 /**
  * The nearest ancestor that is still shown takes the focus.
@@ -22,5 +23,5 @@ export function keepFocusIn(root) {
     path = [];
     if (heir && heir.tabIndex < 0) heir.tabIndex = -1;
     heir?.focus({ preventScroll: true });
-  }).observe(root, { subtree: true, childList: true, attributeFilter: ['hidden', 'class'] });
+  }).observe(root, { subtree: true, childList: true, attributeFilter: ['hidden', 'class', 'href'] });
 }

@@ -1,7 +1,7 @@
 // The top of the page: healthy or not, who leads, how many more failures.
 
 import { byId, drawing, element, keep, setAttributes, setText } from './dom.js';
-import { UNKNOWN, clock, count, duration, milliseconds, perSecond, plural } from './format.js';
+import { DAY_MS, UNKNOWN, clock, count, dayAndClock, duration, milliseconds, perSecond, plural } from './format.js';
 import { LINKS, pageOf } from './model.js';
 import { adviceOf } from './placement.js';
 
@@ -10,11 +10,21 @@ const NAME_LENGTH_MAX = 11; // in large letters
 // What a server makes of the members' names where no CLUSTER is set.
 const HASHED_LABEL = /^[0-9a-f]{16}$/;
 
-function showHealth({ health }) {
+// All members together know when an outage began, even if this one has restarted since.
+function sinceText({ health, atMs, cluster }) {
+  const ownMs = health.from_ms ?? (Number.isFinite(health.for_ms) && !health.over_ms ? atMs - health.for_ms : null);
+  const fromMs = (health.isOutage && cluster?.outage_from_ms) || ownMs;
+  if (fromMs === null) return '';
+  return `since ${atMs - fromMs < DAY_MS ? clock(fromMs) : dayAndClock(fromMs)}, for ${duration(Math.max(atMs - fromMs, 0))}`;
+}
+
+function showHealth(model) {
+  const { health } = model;
   byId('health').dataset.tone = health.tone;
   setText(byId('health-word'), health.word);
   setText(byId('health-text'), health.text);
   setAttributes(byId('health-text'), { href: health.section ? `#${health.section}` : null });
+  setText(byId('health-since'), sinceText(model));
   setText(byId('elsewhere'), '');
 }
 
@@ -34,7 +44,7 @@ function updateFinding(item, { severity, section, text, for_ms: ms }) {
 function showFindings({ findings, health }) {
   const others = findings.filter(({ text }) => text !== health.text);
   byId('findings').hidden = others.length === 0;
-  keep(byId('findings'), others, ({ text }) => text, createFinding, updateFinding);
+  keep(byId('findings'), others, ({ name, about }) => `${name} ${about}`, createFinding, updateFinding);
 }
 
 const createAdvice = () => element('li', {}, element('b'), element('span'));
@@ -151,6 +161,11 @@ export function showGlance(model) {
   showFigures(model);
 }
 
+// In place of the verdict of another moment. `reason` says why this one has none.
+export function showNoData(reason) {
+  showHealth({ health: { tone: 'unknown', word: 'No data', text: reason } });
+}
+
 // ---- The stream
 
 export function showLive(atMs) {
@@ -174,6 +189,7 @@ export function showDoubt(reason, model) {
   const since = model ? clock(model.atMs) : null;
   byId('health').dataset.tone = 'unknown';
   setText(byId('health-word'), 'Unknown');
+  setText(byId('health-since'), '');
   const text = `${since ? `showing the status of ${since}` : 'no data yet'}: ${reason}. Retrying.`;
   if (byId('health-text').textContent === text) return; // or it would be read out at each try
   const pages = otherPages(model).flatMap((link, i) => [i ? ', ' : ' Other nodes: ', link]);

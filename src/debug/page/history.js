@@ -1,7 +1,7 @@
 // What the cluster was like: a status for each moment of a stretch of time. The server has kept the
 // past ones (/debug/history), the stream adds the new ones.
 
-import { asPast, findingsAt, isSame } from './findings.js';
+import { asPast, findingsAt } from './findings.js';
 import { SILENT_MS } from './model.js';
 
 const POINTS = 500;
@@ -89,17 +89,11 @@ async function fetchFinest(fromMs, untilMs) {
 // Whatever comes later than this after the moment before may have been missed, and the server knows it.
 const GAP_MS = 3500;
 
-// The server has what happened after this time at the latest.
-const KEPT_MS = 4000;
-
 // Calls changed() when the server has sent older moments, and before that tell(event) for what happened then.
 export function createHistory({ tell, changed }) {
   let moments = []; // { atMs, status }, the oldest first; status is null while the node did not run
   let span = null; // { rangeMs, endMs }; endMs is null where it follows the stream
   let newest = null; // status
-  let past = []; // what was wrong, as the server has it
-  let justOver = []; // and what it may not have yet
-  let hasAsked = false;
   let isComplete = false;
   let triedAtMs = -Infinity;
 
@@ -116,12 +110,8 @@ export function createHistory({ tell, changed }) {
     const older = kept.at_ms.map((atMs, i) => ({ atMs, status: statusAt(kept, i, newest) }));
     const lastMs = older.at(-1)?.atMs ?? 0;
     moments = wanted.endMs ? older : [...older, ...moments.filter(({ atMs }) => atMs > lastMs)];
-    past = kept.findings;
-    justOver = justOver.filter((finding) => !past.some((other) => isSame(finding, other) && other.until_ms > finding.from_ms));
     kept.timeline.forEach(tell);
     isComplete = true;
-    if (!hasAsked && !wanted.endMs) askAgainSoon(); // something may have ended just before
-    hasAsked = true;
     changed();
   }
 
@@ -146,25 +136,10 @@ export function createHistory({ tell, changed }) {
     if (newest.as_of_ms < lastMs || newest.as_of_ms > lastMs + GAP_MS) isComplete = false;
   }
 
-  function askAgainSoon() {
-    isComplete = false;
-    triedAtMs = performance.now() - RETRY_MS + KEPT_MS;
-  }
-
-  // The server will know how it was. Until then a cause must not be missing beside its effects.
-  function noteEnd({ findings }) {
-    const isOver = (finding) => !findings.some((other) => isSame(finding, other));
-    const over = newest ? asPast(newest).filter(isOver) : [];
-    if (over.length === 0) return;
-    justOver.push(...over);
-    askAgainSoon();
-  }
-
   return {
     // A status of the stream.
     add(status) {
       const lastMs = newest?.as_of_ms ?? 0;
-      noteEnd(status);
       newest = status;
       if (!span) return;
       noteGap(lastMs);
@@ -185,7 +160,7 @@ export function createHistory({ tell, changed }) {
         if (!isComplete) load();
       }
     },
-    stretch: () => ({ moments, past: [...past, ...justOver], isComplete, fromMs: firstMs(), untilMs: untilMs() }),
+    stretch: () => ({ moments, isComplete, fromMs: firstMs(), untilMs: untilMs() }),
   };
 }
 

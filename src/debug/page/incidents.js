@@ -1,8 +1,7 @@
-// What was wrong before the moment that is shown: each incident once, led by its worst fact, and the
-// way to that time.
+// The incidents before the moment that is shown: each led by its worst fact, with a link to that time.
 
+import { gapsOf } from './cluster.js';
 import { byId, element, keep, setAttributes, setText } from './dom.js';
-import { incidentsOf } from './findings.js';
 import { DAY_MS, clock, dayAndClock, duration, plural } from './format.js';
 import { searchOf } from './view.js';
 
@@ -12,7 +11,7 @@ const isSameDay = (a, b) => Math.floor(a / DAY_MS) === Math.floor(b / DAY_MS);
 
 function timeOf({ from_ms: fromMs, until_ms: untilMs }, nowMs) {
   const from = isSameDay(fromMs, nowMs) ? clock(fromMs) : dayAndClock(fromMs);
-  return `${from} to ${clock(untilMs)}, ${duration(nowMs - untilMs)} ago`;
+  return `for ${duration(untilMs - fromMs)}, ${from} to ${clock(untilMs)}, ${duration(Math.max(nowMs - untilMs, 0))} ago`;
 }
 
 function createIncident() {
@@ -20,18 +19,25 @@ function createIncident() {
     element('span', { class: 'dim' }), element('p', { class: 'note' }));
 }
 
-function incidentNote({ cause, effects, members, worst }) {
-  const others = [...members].filter((name) => name && name !== cause.about);
-  const alsoOn = others.length > 0 ? [`also on ${others.join(', ')}`] : [];
-  const ledByCause = worst === cause;
-  const texts = effects.filter((effect) => effect !== worst).map(({ text }) => text);
-  if (!ledByCause) texts.unshift([cause.text, ...alsoOn].join(', '));
-  const concurrent = texts.length > 0 ? [`at the same time: ${texts.join('; ')}`] : [];
-  return [...(ledByCause ? alsoOn : []), ...concurrent].join('; ');
+const alsoOn = ({ also_on: names }) => (names.length > 0 ? [`also on ${[...new Set(names)].join(', ')}`] : []);
+
+function relatedText(fact) {
+  const length = fact.until_ms === null ? 'not over yet' : duration(fact.until_ms - fact.from_ms);
+  return [`${fact.text} (${length})`, ...alsoOn(fact)].join(', ');
+}
+
+function incidentNote({ facts: [worst, ...others] }) {
+  const related = others.length > 0 ? [`at the same time: ${others.map(relatedText).join('; ')}`] : [];
+  return [...alsoOn(worst), ...related].join('; ');
+}
+
+function cutsOf({ members }) {
+  const ids = members.filter(({ is_cut: isCut }) => isCut).map(({ id }) => id);
+  return ids.length > 0 ? [`The oldest records of ${ids.join(', ')} are omitted.`] : [];
 }
 
 function updateIncident(item, incident, { nowMs, range }) {
-  const { worst } = incident;
+  const [worst] = incident.facts;
   const [mark, link, time, then] = item.children;
   const atMs = (worst.from_ms + worst.until_ms) / 2;
   setText(mark, worst.severity === 'critical' ? '\u2715' : '!');
@@ -53,13 +59,15 @@ export function createIncidents(go) {
     location.replace(link.hash);
   });
 
-  // `past` as in findings.js.
-  return function show({ past, atMs, nowMs, range }) {
-    const incidents = incidentsOf(past, atMs ?? nowMs);
-    const hidden = incidents.length - SHOWN_MAX;
-    byId('earlier').hidden = incidents.length === 0;
-    keep(list, incidents.slice(0, SHOWN_MAX), ({ cause }) => `${cause.name} ${cause.about} ${cause.from_ms}`,
+  // `cluster` is from cluster.js.
+  return function show({ cluster, atMs, nowMs, range }) {
+    const incidents = cluster.incidents.filter(({ facts: [worst] }) => atMs === null || worst.until_ms < atMs);
+    const more = Math.max(incidents.length - SHOWN_MAX, 0) + cluster.incident_count - cluster.incidents.length;
+    const gaps = [...gapsOf(cluster, 'records'), ...cutsOf(cluster)];
+    byId('earlier').hidden = incidents.length === 0 && gaps.length === 0;
+    keep(list, incidents.slice(0, SHOWN_MAX), ({ facts: [worst] }) => `${worst.name} ${worst.about} ${worst.from_ms}`,
       createIncident, (item, incident) => updateIncident(item, incident, { nowMs, range }));
-    setText(byId('incidents-more'), hidden > 0 ? `${plural(hidden, 'more is', 'more are')} in the timeline` : '');
+    setText(byId('incidents-more'), more > 0 ? `${plural(more, 'more is', 'more are')} in the timeline` : '');
+    setText(byId('incidents-gaps'), gaps.join(' '));
   };
 }

@@ -1,8 +1,10 @@
 // The way back in time: a lane that says when something was wrong, for each node one that says
 // when it led and when it was away, a line of events, and a slider over them.
 
+import { downTimesOf } from './cluster.js';
 import { byId, drawing, element, keep, setAttributes, setText } from './dom.js';
-import { dayAndClock, timeLabel } from './format.js';
+import { clock, dayAndClock, plural, timeLabel } from './format.js';
+import { followPointer } from './pointer.js';
 
 // Drawn in thousandths of the width, and tenths of a lane's height.
 const WIDTH = 1000;
@@ -26,19 +28,6 @@ const TICK_PIXELS = 90;
 
 // ---- Lanes
 
-const laneOfNode = (id) => ({
-  name: id,
-  stateOf({ mesh, leader_id: leader }) {
-    const member = mesh.find((other) => other.id === id);
-    if (!member) return null;
-    if (!member.connected) return 'away';
-    return id === leader ? 'leader' : 'follower';
-  },
-});
-
-// As bad as the worst finding.
-const HEALTH = { name: 'health', isHealth: true, stateOf: ({ findings }) => findings[0]?.severity };
-
 // Where each state begins and ends.
 function runsOf(stateOf, moments, untilMs) {
   const runs = [];
@@ -50,6 +39,36 @@ function runsOf(stateOf, moments, untilMs) {
     else runs.push({ state, startMs: atMs, endMs });
   });
   return runs;
+}
+
+const runOf = (state, { from_ms: fromMs, until_ms: untilMs }) => ({ state, startMs: fromMs, endMs: untilMs ?? Infinity });
+
+function stateOfNode(id, { mesh, leader_id: leader }) {
+  const member = mesh.find((other) => other.id === id);
+  if (!member) return null;
+  if (!member.connected) return 'away';
+  return id === leader ? 'leader' : 'follower';
+}
+
+const overlapOf = (run, other) => ({ ...run, startMs: Math.max(run.startMs, other.startMs), endMs: Math.min(run.endMs, other.endMs) });
+
+// As this node saw it. Where it saw nothing, the member tells when it was not running.
+function laneOfNode(id, { moments, untilMs, cluster }) {
+  const seen = runsOf((status) => stateOfNode(id, status), moments, untilMs);
+  const down = downTimesOf(cluster, id).map((time) => runOf('away', time));
+  const told = seen.filter(({ state }) => !state).flatMap((gap) => down.map((run) => overlapOf(run, gap)));
+  return { name: id, runs: [...seen, ...told.filter(({ startMs, endMs }) => startMs < endMs)] };
+}
+
+const laneOfHealth = ({ cluster }) => ({ name: 'health', isHealth: true, runs: cluster.alerts.map((alert) => runOf(alert.severity, alert)) });
+
+function gapText({ cluster, fromMs }) {
+  const self = cluster.members.find((member) => member.self);
+  const times = (self?.down ?? []).filter(({ until_ms: untilMs }) => untilMs > fromMs);
+  if (times.length === 0) return '';
+  const last = `from ${dayAndClock(times.at(-1).from_ms)} to ${clock(times.at(-1).until_ms)}`;
+  const earlier = times.length > 1 ? `, and ${plural(times.length - 1, 'time')} before` : '';
+  return `This node, ${self.id}, was not running ${last}${earlier}. Its charts and timeline have a gap there.`;
 }
 
 function pathOf(runs, state, place) {
@@ -66,8 +85,8 @@ function createLane() {
   return element('div', { class: 'lane' }, element('span', { class: 'lane-name' }), picture);
 }
 
-function updateLane(lane, { name, isHealth, stateOf }, { moments, untilMs, place }) {
-  const runs = runsOf(stateOf, moments, untilMs);
+function updateLane(lane, { name, isHealth, runs: all }, { fromMs, untilMs, place }) {
+  const runs = all.filter(({ startMs, endMs }) => endMs >= fromMs && startMs <= untilMs);
   setText(lane.firstChild, name);
   lane.firstChild.classList.toggle('dim', Boolean(isHealth));
   Object.keys(STATES).forEach((state, i) => {
@@ -110,22 +129,29 @@ function updateTick(tick, { atMs, stepMs }, { place }) {
 
 // ---- All of it
 
-// Calls glance(atMs) while the slider moves, and go(atMs) when it stands; null is now.
-export function createLanes({ glance, go }) {
+// Calls glance(atMs) during a drag, go(atMs) at its end, and step(atMs) for a key. The right end is
+// now, which is null.
+export function createLanes({ glance, go, step }) {
   const slider = byId('slider');
   const lanes = byId('lanes');
   const ticks = byId('ticks');
   const marks = createEvents();
-  let endsNow = true; // until a moment of the past is chosen
   byId('lane-events').append(marks);
 
-  const chosen = () => (endsNow && slider.value === slider.max ? null : Number(slider.value));
+  const chosen = () => (slider.value === slider.max ? null : Number(slider.value));
 
-  slider.addEventListener('input', () => glance(chosen()));
-  slider.addEventListener('change', () => {
-    const atMs = chosen();
-    endsNow = atMs === null;
-    go(atMs);
+  function timeAt(share) {
+    slider.value = Number(slider.min) + share * (slider.max - slider.min);
+    return chosen();
+  }
+
+  slider.addEventListener('change', () => step(chosen()));
+  followPointer(slider.parentNode, slider, {
+    move: (share) => glance(timeAt(share)),
+    drop(share) {
+      go(timeAt(share));
+      slider.focus({ preventScroll: true });
+    },
   });
 
   function updateSlider({ fromMs, untilMs, atMs }) {
@@ -140,12 +166,12 @@ export function createLanes({ glance, go }) {
     const { fromMs, untilMs, ids } = stretch;
     const share = (atMs) => Math.min(Math.max((atMs - fromMs) / (untilMs - fromMs), 0), 1);
     const drawn = { ...stretch, place: (atMs) => Number((WIDTH * share(atMs)).toFixed(1)) };
-    endsNow = endsNow || stretch.atMs === null;
-    keep(lanes, [HEALTH, ...ids.map(laneOfNode)], ({ name, isHealth }) => (isHealth ? '' : name), createLane,
+    keep(lanes, [laneOfHealth(stretch), ...ids.map((id) => laneOfNode(id, stretch))], ({ name, isHealth }) => (isHealth ? '' : name), createLane,
       (lane, shown) => updateLane(lane, shown, drawn));
     updateEvents(marks, drawn);
     keep(ticks, ticksOf(stretch, ticks.clientWidth), ({ atMs }) => String(atMs), () => element('span'),
       (tick, time) => updateTick(tick, time, drawn));
     updateSlider(stretch);
+    setText(byId('lanes-gap'), gapText(stretch));
   };
 }

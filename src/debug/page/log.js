@@ -1,6 +1,7 @@
 // The last lines of the node's log, asked for while they are in sight.
 
 import { byId, setText } from './dom.js';
+import { plural } from './format.js';
 import { createLines, isAtLeast } from './lines.js';
 
 const PAUSE_MS = 3000;
@@ -11,16 +12,30 @@ async function fetchAfter(id) {
   return (await answer.json()).lines;
 }
 
+// Each word of the search is somewhere in the text, in any case. So pasted spaces do not matter.
+const hasWords = (text, search) => search.toLowerCase().split(/\s+/).every((word) => text.toLowerCase().includes(word));
+
 export function createLog(go) {
   const level = byId('log-level');
+  const search = byId('log-search');
   const lines = createLines(byId('log'), {
     go,
     textsOf: ({ text }) => ({ text }),
-    isWanted: (line) => isAtLeast(line, level.value),
+    isWanted: (line) => isAtLeast(line, level.value) && hasWords(line.text, search.value),
   });
   let isInSight = false;
   let lastId = 0;
   let timer = null;
+
+  function showMatches() {
+    const matches = byId('log').querySelectorAll('li:not([hidden])').length;
+    setText(byId('log-note'), search.value.trim() ? `${matches} of the last ${plural(lines.lines().length, 'line')}` : '');
+  }
+
+  function filter() {
+    lines.filter();
+    showMatches();
+  }
 
   async function follow() {
     clearTimeout(timer);
@@ -29,7 +44,7 @@ export function createLog(go) {
       const newer = await fetchAfter(lastId);
       newer.forEach(lines.add);
       lastId = newer.at(-1)?.id ?? lastId;
-      setText(byId('log-note'), '');
+      showMatches();
     } catch (error) {
       setText(byId('log-note'), `failed to load: ${error.message}`);
     }
@@ -42,6 +57,7 @@ export function createLog(go) {
     follow();
   }).observe(byId('log').closest('section'));
   document.addEventListener('visibilitychange', follow);
-  level.addEventListener('change', lines.filter);
+  level.addEventListener('change', filter);
+  search.addEventListener('input', filter);
   return lines;
 }

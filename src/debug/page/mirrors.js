@@ -3,6 +3,7 @@
 import { byId, setAttributes, setText } from './dom.js';
 import { UNKNOWN, count, duration, plural, revisionText } from './format.js';
 import { folderEnds, folderLink, hexOfName, keyLink, nameOfHex, percentEncoded, visible } from './names.js';
+import { fetchBody } from './requests.js';
 import { createTable } from './table.js';
 
 const REPORTS = hexOfName('.phalanx-mirrors/');
@@ -12,8 +13,9 @@ const FOLDED_ROWS_MAX = 3;
 
 // The table lists failures first.
 const BAD = { rank: 0, tone: 'bad', mark: '\u2715' };
-const OPEN = { rank: 1, mark: '\u25cb' };
-const GOOD = { rank: 2, tone: 'good', mark: '\u25cf' };
+const BEHIND = { rank: 1, tone: 'warn', mark: '!' };
+const OPEN = { rank: 2, mark: '\u25cb' };
+const GOOD = { rank: 3, tone: 'good', mark: '\u25cf' };
 
 const STATES = new Map([
   ['pending', { ...OPEN, text: 'loading revision #' }],
@@ -36,13 +38,13 @@ function parseOrNull(text) {
 
 function reportOf({ value, has_lease: hasLease }) {
   if (!hasLease) return unknown('the report has no lease, so no mirror keeps it; delete its key');
-  const { state: name, revision, target_revision: target, verdict_at_ms: atMs, output } = parseOrNull(value) ?? {};
+  const { state: name, revision, target_revision: target, keys, cluster_id: clusterId, verdict_at_ms: atMs, output } = parseOrNull(value) ?? {};
   const state = STATES.get(name);
-  if (!state || ![revision, target].every(Number.isInteger) || typeof output !== 'string') {
+  if (!state || ![revision, target, keys].every(Number.isInteger) || typeof output !== 'string') {
     return unknown('the key holds no report that this version understands');
   }
   const text = state.text.replace('#', revisionText(target));
-  return { state: { ...state, text }, revision, output, atMs: Number.isInteger(atMs) ? atMs : null };
+  return { state: { ...state, text }, revision, target, keys, clusterId, output, atMs: Number.isInteger(atMs) ? atMs : null };
 }
 
 function rowOf(item) {
@@ -64,8 +66,43 @@ const COLUMNS = [
 const scopeOf = ({ hex }) => (hex.startsWith(REPORTS) ? hex : REPORTS + hex);
 
 const urlOf = (scope) => `debug/data?view=values&prefix=${percentEncoded(scope)}`;
+const fetchReadable = async () => (await fetchBody('debug/data?view=readable')).readable;
 const hasFailed = ({ state }) => state.rank === BAD.rank;
+const isMarkedBehind = ({ state }) => state.rank === BEHIND.rank;
 const hasLoaded = ({ state }) => state.rank === GOOD.rank;
+
+// ---- A mirror that hangs, or has lost its permission, cannot say that it is behind
+
+// Of more folders, the reports are not compared.
+const COMPARED_FOLDERS_MAX = 50;
+
+// For the prefix of each loaded report that the user may read: its newest key and number of keys.
+async function fetchContents(rows, readable) {
+  const mayRead = (prefix) => readable.some((span) => span.is_prefix && prefix.startsWith(span.key_hex));
+  const prefixes = [...new Set(rows.filter(hasLoaded).map(({ prefix }) => prefix))].filter(mayRead);
+  const contents = new Map();
+  for (const prefix of prefixes.slice(0, COMPARED_FOLDERS_MAX)) {
+    contents.set(prefix, await fetchBody(`debug/data?view=content&prefix=${percentEncoded(prefix)}`));
+  }
+  return contents;
+}
+
+// As cmd/phalanx/config/mirror/behind.c. A report that is newer than the content is not behind it.
+function isBehind({ target, keys, clusterId }, content) {
+  if (clusterId !== content.cluster_id) return true;
+  return content.revision >= target && (content.mod_revision > target || content.keys !== keys);
+}
+
+function compared(row, contents) {
+  if (!hasLoaded(row)) return row;
+  const content = contents.get(row.prefix);
+  if (!content) return { ...row, state: { ...row.state, tone: null, mark: OPEN.mark, title: 'not compared with the folder' } };
+  if (!isBehind(row, content)) return row;
+  const output = 'the folder has changed since; check that the mirror runs, and may read the folder and write its report';
+  return { ...row, state: { ...BEHIND, text: `behind: ${row.state.text}` }, output };
+}
+
+// ---- The table
 
 // A stale report loses the mark that says that all is well.
 function asShown(row, { nowMs, isStale }) {
@@ -91,9 +128,10 @@ function loadedText(hosts) {
 // As in the CLI, a host with several mirrors counts once, by its worst state. The rows are sorted by rank.
 function summaryOf(rows) {
   const hosts = [...new Map([...rows].reverse().map((row) => [row.host, row])).values()];
-  const [failed, loaded] = [hosts.filter(hasFailed), hosts.filter(hasLoaded)];
-  const openCount = hosts.length - failed.length - loaded.length;
+  const [failed, behind, loaded] = [hasFailed, isMarkedBehind, hasLoaded].map((test) => hosts.filter(test));
+  const openCount = hosts.length - failed.length - behind.length - loaded.length;
   const parts = [plural(hosts.length, 'host'), `${count(failed.length)} failed`];
+  if (behind.length > 0) parts.push(`${count(behind.length)} behind`);
   if (openCount > 0) parts.push(`${count(openCount)} without a verdict`);
   if (loaded.length > 0) parts.push(loadedText(loaded));
   return `${parts.join(', ')}.`;
@@ -104,13 +142,15 @@ export function createMirrors(present) {
   const update = createTable(byId('mirrors-table'), COLUMNS, ({ hex }) => hex);
   const toggle = byId('mirrors-toggle');
   let reports = [];
+  let contents = new Map();
+  let comparisons = 0; // an older one is dropped
   let hasMore = false;
   let isExpanded = false;
 
   // Returns the note.
   function draw() {
     const now = present();
-    const rows = reports.map((row) => asShown(row, now));
+    const rows = reports.map((row) => asShown(compared(row, contents), now)).sort((a, b) => a.state.rank - b.state.rank);
     const isShort = rows.length <= FOLDED_ROWS_MAX;
     update(isShort || isExpanded ? rows : rows.filter((row) => !hasLoaded(row)).slice(0, FOLDED_ROWS_MAX));
     toggle.hidden = isShort;
@@ -118,6 +158,19 @@ export function createMirrors(present) {
     setAttributes(toggle, { 'aria-expanded': String(isExpanded) });
     if (rows.length === 0) return null;
     return `${now.isStale ? 'Stale: ' : ''}${summaryOf(rows)}${hasMore ? ' There are more: run phalanx mirrors.' : ''}`;
+  }
+
+  function redraw() {
+    if (!byId('mirrors').matches('[hidden], .is-empty')) setText(byId('mirrors-note'), draw());
+  }
+
+  async function compare() {
+    comparisons += 1;
+    const number = comparisons;
+    const found = await fetchReadable().then((readable) => fetchContents(reports, readable)).catch(() => new Map());
+    if (number !== comparisons) return;
+    contents = found;
+    redraw();
   }
 
   toggle.addEventListener('click', () => {
@@ -129,13 +182,12 @@ export function createMirrors(present) {
     isAllowed: (place, readable) => readable.some((span) => span.is_prefix && scopeOf(place).startsWith(span.key_hex)),
     url: (place) => urlOf(scopeOf(place)),
     show({ items, more }) {
-      reports = items.map(rowOf).sort((a, b) => a.state.rank - b.state.rank);
+      reports = items.map(rowOf);
       hasMore = more;
+      if (reports.some(hasLoaded)) compare();
       return draw();
     },
-    redraw() {
-      if (!byId('mirrors').matches('[hidden], .is-empty')) setText(byId('mirrors-note'), draw());
-    },
+    redraw,
   };
 }
 
@@ -150,26 +202,46 @@ function scopesOf(readable) {
   return prefixes.filter((hex) => hex.startsWith(REPORTS) && !prefixes.some((other) => other !== hex && hex.startsWith(other)));
 }
 
-async function showAlert(fetchBody) {
-  const { readable } = await fetchBody('debug/data?view=readable');
+async function fetchRows() {
+  const readable = await fetchReadable();
   const rows = [];
   for (const scope of scopesOf(readable)) rows.push(...(await fetchBody(urlOf(scope))).items.map(rowOf));
-  const failed = rows.filter(hasFailed);
-  byId('mirrors-alert').hidden = failed.length === 0;
-  if (failed.length === 0) return;
-  const [{ host, prefix, state }] = failed;
-  setText(byId('mirrors-link'), `${count(failed.length)} of ${plural(rows.length, 'mirror')} failed. ${nameOfHex(host)}: ${state.text}`);
-  byId('mirrors-link').href = folderLink(REPORTS + prefix);
+  const contents = await fetchContents(rows, readable);
+  return rows.map((row) => compared(row, contents));
 }
 
-// Returns a function that brings the overview's line about failed mirrors up to a revision of the store.
-export function createMirrorsAlert(fetchBody) {
+function showAlert(failed, behind, total) {
+  const [worst] = [...failed, ...behind];
+  byId('mirrors-alert').hidden = !worst;
+  if (!worst) return;
+  const what = failed.length > 0 ? 'failed' : 'behind';
+  const number = count(failed.length || behind.length);
+  setText(byId('mirrors-link'), `${number} of ${plural(total, 'mirror')} ${what}. ${nameOfHex(worst.host)}: ${worst.state.text}`);
+  byId('mirrors-link').href = folderLink(REPORTS + worst.prefix);
+}
+
+// Returns a function that brings the overview's line about mirrors up to a revision of the store.
+// Every mirror is behind for a moment, so the line waits until the same report is behind twice.
+export function createMirrorsAlert() {
+  const idOf = ({ hex, target }) => `${hex} ${target}`;
   let shownRevision = null;
+  let wasBehind = new Set();
   let isPaused = false;
+
+  // Returns whether it is final.
+  async function look() {
+    const rows = await fetchRows();
+    const behind = rows.filter(isMarkedBehind);
+    const lasting = behind.filter((row) => wasBehind.has(idOf(row)));
+    wasBehind = new Set(behind.map(idOf));
+    showAlert(rows.filter(hasFailed), lasting, rows.length);
+    return lasting.length === behind.length;
+  }
+
   return async function update(revision) {
     if (isPaused || revision === shownRevision) return;
     isPaused = true;
-    shownRevision = await showAlert(fetchBody).then(() => revision, () => null);
+    shownRevision = await look().catch(() => false) ? revision : null;
     setTimeout(() => { isPaused = false; }, ALERT_PAUSE_MS);
   };
 }

@@ -126,8 +126,8 @@ function health({ status, findings }) {
   const why = isKnown ? findings[0] : { text: whyNoLeader(status), section: 'topology' };
   if (!node.sound) return { tone: 'bad', word: 'Stalled', text: `the main thread of ${node.id} is not responding` };
   if (cluster.voters === 0) return { tone: 'warn', word: 'Waiting', ...why };
-  if (!writes.ok && cluster.voters_in_reach < cluster.quorum) return { tone: 'bad', word: 'No quorum', ...why };
-  if (!status.leader_id) return { tone: 'bad', word: 'No leader', ...why };
+  if (!writes.ok && cluster.voters_in_reach < cluster.quorum) return { tone: 'bad', word: 'No quorum', isOutage: true, ...why };
+  if (!status.leader_id) return { tone: 'bad', word: 'No leader', isOutage: true, ...why };
   if (!writes.ok) return { tone: 'bad', word: 'Puts refused', ...whyRefused(status, findings, writes.reason) };
   if (findings.length === 0) return calm(status);
   const isAtTheEdge = cluster.failures_left === 0 && cluster.voters_in_reach < cluster.voters;
@@ -154,7 +154,8 @@ function trafficOf(status, leader, nodes) {
 export const inOrder = (a, b) => a.localeCompare(b, 'en', { numeric: true });
 export const byName = (a, b) => inOrder(a.id, b.id);
 
-export function modelOf(status) {
+// `cluster` is from cluster.js, or null for a moment of the past.
+export function modelOf(status, cluster = null) {
   const peers = new Map(status.raft.peers.map((peer) => [peer.id, peer]));
   const nodes = status.mesh.map((member) => nodeOf(member, status, peers)).sort(byName);
   const leader = nodes.find((node) => node.isLeader) ?? null;
@@ -162,6 +163,7 @@ export function modelOf(status) {
   const findings = findingsOf({ status, nodes, viewer });
   return {
     status,
+    cluster,
     atMs: status.as_of_ms,
     nodes,
     edges: edgesOf(nodes),

@@ -39,6 +39,14 @@ export function createView(changed) {
     view.atMs = wholeSecond(view.atMs);
   }
 
+  function navigate(changes, isStep) {
+    turnTo(changes);
+    const search = searchOf(view);
+    const method = isStep && history.state?.isStep ? 'replaceState' : 'pushState';
+    if (search !== location.search) history[method]({ isStep }, '', location.pathname + search + location.hash);
+    changed();
+  }
+
   window.addEventListener('popstate', () => {
     view = readView(location.search);
     changed();
@@ -51,11 +59,8 @@ export function createView(changed) {
       turnTo(changes);
       changed();
     },
-    go(changes) {
-      turnTo(changes);
-      const search = searchOf(view);
-      if (search !== location.search) history.pushState(null, '', location.pathname + search + location.hash);
-      changed();
-    },
+    go: (changes) => navigate(changes, false),
+    // Steps in a row, as with the arrow keys, share one entry of the browser's history.
+    step: (changes) => navigate(changes, true),
   };
 }

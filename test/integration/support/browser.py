@@ -186,6 +186,20 @@ class Browser:
         self._call("Input.dispatchKeyEvent", {"type": "keyDown", **told, **typed})
         self._call("Input.dispatchKeyEvent", {"type": "keyUp", **told})
 
+    def drag(self, start, end):
+        """With the mouse, between two points of the window."""
+        for kind, (x, y) in (("mousePressed", start), ("mouseMoved", end), ("mouseReleased", end)):
+            self._call("Input.dispatchMouseEvent", {"type": kind, "x": x, "y": y, "button": "left", "clickCount": 1})
+
+    def swipe(self, start, end, steps=10):
+        """Likewise with a finger."""
+        self._call("Emulation.setTouchEmulationEnabled", {"enabled": True})
+        for step in range(steps + 1):
+            x, y = (a + (b - a) * step / steps for a, b in zip(start, end))
+            self._call("Input.dispatchTouchEvent",
+                       {"type": "touchMove" if step else "touchStart", "touchPoints": [{"x": x, "y": y}]})
+        self._call("Input.dispatchTouchEvent", {"type": "touchEnd", "touchPoints": []})
+
     def type(self, text):
         """Replaces the selection in the field that has the focus."""
         self._call("Input.insertText", {"text": text})

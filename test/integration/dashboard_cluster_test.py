@@ -1,0 +1,207 @@
+#!/usr/bin/env python3
+"""Every node's dashboard tells the same story of the cluster, and says whose part is missing."""
+
+import json
+import re
+import threading
+import time
+
+from support import expect, main, test
+from support.background import Background
+from support.browser import Browser, find_browser
+from support.scene import enable
+from support.story import patient, wait_until
+from support.users import READER
+
+# Each incident as its text, its time without "ago", and its note.
+INCIDENTS = """[...document.querySelectorAll('#incidents li')].map(({ children: [, link, time, note] }) =>
+    [link.textContent, time.textContent.replace(/, [^,]* ago/, ''), note.textContent])"""
+
+# A member records its state every two seconds, and a killed one loses the last record.
+SLACK_MS = 6000
+
+
+def start(story, **settings):
+    find_browser()
+    cluster = story.cluster(3, TICK_MS=100, ELECTION=20, **settings).start()
+    leader = cluster.wait_until_all_follow()
+    for node in cluster:
+        wait_until(lambda node=node: len(fetch(node, "history")["at_ms"]) >= 3, 60, "that it has saved its state")
+    return cluster, leader, *cluster.others(leader)
+
+
+def fetch(node, page="cluster"):
+    wait_until(node.is_serving, 30, f"that {node.name} serves")
+    status, body = node.http(f"/debug/{page}")[:2]
+    expect(status == 200, status, body)
+    return json.loads(body)
+
+
+def now_ms():
+    return 1000 * time.time()
+
+
+def show(browser, node):
+    expect(node.is_serving(), node.name, "does not serve")
+    browser.open(f"http://127.0.0.1:{node.debug_port}/")
+    return browser
+
+
+def wait_for_text(browser, selector, text):
+    browser.wait(f"document.querySelector({selector!r})?.innerText.includes({text!r})", f"that {selector} says {text}")
+    return browser.text(selector)
+
+
+def wait_for_finding(node, name, seconds, about=""):
+    def find():
+        return next((one for one in fetch(node, "status")["findings"]
+                     if (one["name"], one["about"]) == (name, about) and one["for_ms"] >= 1000 * seconds), None)
+    return wait_until(find, 60, f"{name} for {seconds} s")
+
+
+def settled_incidents(cluster):
+    """Once nothing is wrong any more, and all members agree."""
+    def agreed():
+        stories = [fetch(node) for node in cluster]
+        is_over = all(alert["until_ms"] for one in stories for alert in one["alerts"])
+        is_whole = not any("problem" in member for one in stories for member in one["members"])
+        return is_over and is_whole and all(one["incidents"] == stories[0]["incidents"] for one in stories) and stories[0]
+    return wait_until(agreed, 60, "that all members tell the same")["incidents"]
+
+
+def rows_of_all_pages(browser, cluster, count):
+    def agreed():
+        pages = [show(browser, node).wait(f"{INCIDENTS}.length === {count} && {INCIDENTS}", f"{count} incidents")
+                 for node in cluster]
+        return all(rows == pages[0] for rows in pages) and pages[0]
+    return wait_until(agreed, 60, "that all pages list the same")
+
+
+def expect_span(fact, from_ms, until_ms):
+    slack_ms = patient(SLACK_MS)
+    expect(abs(fact["from_ms"] - from_ms) < slack_ms and abs(fact["until_ms"] - until_ms) < slack_ms, fact, from_ms, until_ms)
+
+
+def absence_of(incident, node):
+    return next(fact for fact in incident["facts"] if fact["text"] == f"{node.name} was not running")
+
+
+@test
+def every_page_tells_one_outage_although_its_survivor_restarted(story):
+    cluster, leader, follower, survivor = start(story)
+    browser = Browser(story)
+    follower.kill()
+    follower_lost_ms = now_ms()
+    wait_for_finding(survivor, "PhalanxVoterAway", 15, follower.name)
+    leader.kill()
+    leader_lost_ms = now_ms()
+    of_leader = wait_for_finding(survivor, "PhalanxVoterAway", 10, leader.name)
+    of_follower = wait_for_finding(survivor, "PhalanxVoterAway", 10, follower.name)
+    expect(of_follower["for_ms"] > of_leader["for_ms"] + 10000, of_follower, of_leader)
+    survivor.kill()
+    survivor.launch()
+    wait_for_finding(survivor, "PhalanxNoLeader", 5)
+    gaps = wait_for_text(show(browser, survivor), "#incidents-gaps", f"{leader.name} is unreachable, so its records are missing")
+    expect(f"{follower.name} is unreachable" in gaps and "clients are missing" in browser.text("#load-node"), gaps)
+    from_ms = fetch(survivor)["outage_from_ms"]
+    expect(abs(from_ms - leader_lost_ms) < patient(SLACK_MS), from_ms, leader_lost_ms)
+    wait_for_text(browser, "#health-since", time.strftime("since %H:%M:%S UTC, for ", time.gmtime(from_ms // 1000)))
+    leader.launch()
+    follower.launch()
+    started_ms = now_ms()
+    cluster.leader()
+    elected_ms = now_ms()
+    (incident,) = settled_incidents(cluster)
+    expect_span(incident["facts"][0], leader_lost_ms, elected_ms)
+    expect_span(absence_of(incident, follower), follower_lost_ms, started_ms)
+    expect_span(absence_of(incident, leader), leader_lost_ms, started_ms)
+    ((text, _, note),) = rows_of_all_pages(browser, cluster, 1)
+    expect("writes were unavailable" in text and f"{follower.name} was not running (" in note, text, note)
+    wait_for_text(show(browser, leader), "#lanes-gap", f"This node, {leader.name}, was not running from")
+    expect(browser.text("#incidents-gaps") == "", browser.text("#incidents-gaps"))
+    browser.evaluate("document.querySelector('#incidents a').click()")
+    wait_for_text(browser, "#past-ago", f"{leader.name} was not running")
+    expect(browser.text("#health-word") == "No data", browser.text("#health-word"))
+
+
+@test
+def every_page_tells_two_failures_apart(story):
+    cluster, leader, first, second = start(story)
+    for node in (first, second):
+        node.kill()
+        wait_for_finding(leader, "PhalanxNoFailureLeft", 13)
+        node.launch()
+        cluster.wait_until_all_follow()
+        (*_, end_ms) = sorted(fact["until_ms"] for incident in settled_incidents(cluster) for fact in incident["facts"])
+        wait_until(lambda end_ms=end_ms: now_ms() > end_ms + 5000 + SLACK_MS, 30, "a pause between the failures")
+    rows = rows_of_all_pages(Browser(story), cluster, 2)
+    for (text, _, note), node, other in zip(rows, (second, first), (first, second)):
+        expect(f": {node.name} was unreachable" in text and f" {node.name} was not running" in note, rows)
+        expect(f" {other.name} was" not in text + note, rows)
+
+
+@test
+def a_partitioned_member_makes_no_outage_of_the_cluster(story):
+    cluster, _, isolated, _ = start(story)
+    cluster.isolate(isolated)
+    wait_for_finding(isolated, "PhalanxNoLeader", 13)
+    cluster.heal()
+    cluster.wait_until_all_follow()
+    (incident,) = settled_incidents(cluster)
+    absent = [fact["about"] for fact in incident["facts"] if fact["name"] in ("PhalanxVoterAway", "PhalanxNoLeader")]
+    expect(absent == [isolated.name], incident)
+
+
+def put_steadily(story, node, per_s):
+    """Returns the times of the puts, to which it keeps adding."""
+    client, times, stop = node.client(), [], threading.Event()
+
+    def run():
+        while not stop.wait(1 / per_s):
+            client.put("busy/key", "x")
+            times.append(time.monotonic())
+    thread = threading.Thread(target=run, daemon=True)
+    thread.start()
+    story.at_end(lambda: (stop.set(), thread.join()))
+    return times
+
+
+@test
+def every_page_shows_the_current_rate_of_a_busy_client(story):
+    cluster, leader, busy, _ = start(story, DEBUG_KEYS="on")
+    browser = Browser(story)
+    times = put_steadily(story, busy, 49)
+    put_steadily(story, leader, 5)
+    wait_until(lambda: times and times[-1] - times[0] > 7, 60, "seven seconds of load")
+    for node in cluster:
+        def agrees():
+            cell = browser.text("#load-clients td[data-name=member]") or ""
+            shown = re.match(rf"{busy.name}\s([\d.]+)/s, {leader.name}\s[\d.]+/s", cell)
+            sent = sum(at > time.monotonic() - 5 for at in times) / 5
+            return shown and 0.85 < float(shown[1]) / sent < 1.15
+        show(browser, node)
+        wait_until(agrees, 20, f"that {node.name} shows the rate of the client")
+        expect(re.search(rf"busy/\u2026\s+{busy.name}", browser.text("#load-prefixes")), browser.text("#load-prefixes"))
+    busy.pause()
+    wait_for_text(show(browser, leader), "#load-node", "so its clients are missing")
+    busy.resume()
+    expect(browser.complaints == [], browser.complaints)
+
+
+@test
+def only_root_sees_the_clients_and_nobody_the_key_names_of_other_members(story):
+    cluster, leader, follower, _ = start(story, BCRYPT_COST=4, DEBUG_KEYS="on")
+    follower.put("secret/key", "x")
+    wait_until(lambda: "secret/" in json.dumps(fetch(leader)), 30, "the prefix")
+    enable(leader.client(), *READER)
+    browser = Browser(story)
+    for user, sees_clients in (("root:r", True), ("ann:a", False)):
+        browser.open(Background(story, leader.address, "dashboard", "-user", user).wait_for("\n").output().split()[0])
+        seen = browser.wait("fetch('debug/cluster').then((response) => response.json())"
+                            ".then((seen) => seen.members.every(({ load }) => load) && seen)", "all members")
+        text = json.dumps(seen)
+        expect(len(seen["members"]) == len(list(cluster)) and ("127.0.0.1" in text) == sees_clients and "secret" not in text, text)
+
+
+if __name__ == "__main__":
+    main()
