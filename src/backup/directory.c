@@ -1,10 +1,12 @@
 /* Objects as files. */
 #include "backup/storage.h"
+#include "base/percent.h"
 
 #include "base/check.h"
 #include "base/mix.h"
 #include "os/clock.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -219,15 +221,12 @@ static void free_directory(struct backup_storage *storage) {
     free(storage);
 }
 
-/* Decode %XX. Any other percent sign is literal. */
-static void decode_path(const char *path, char *decoded) {
-    for (; *path; path++, decoded++) {
-        *decoded = *path;
-        if (*path == '%' && strspn(path + 1, "0123456789abcdefABCDEF") >= 2 && path[1] > '1') {
-            *decoded = (char)strtol((char[]){path[1], path[2], '\0'}, NULL, 16);
-            path += 2;
-        }
-    }
+/* An escape such as %10 is more likely a percent sign in a name than a control character. */
+static bool decode_path(char *path) {
+    for (const char *at = path; (at = strchr(at, '%')); at++)
+        if ((at[1] == '0' || at[1] == '1') && isxdigit((uint8_t)at[2]))
+            return false;
+    return percent_decode(path);
 }
 
 enum status backup__directory_new(const char *path, struct failure *failure,
@@ -236,7 +235,12 @@ enum status backup__directory_new(const char *path, struct failure *failure,
         return FAILURE(failure, STATUS_INVALID, "the URL needs an absolute path: file:///path");
     struct directory *d = calloc(1, sizeof *d);
     CHECK(d != NULL);
-    decode_path(path, d->root);
+    (void)snprintf(d->root, sizeof d->root, "%s", path); /* the caller has checked its length */
+    if (!decode_path(d->root)) {
+        free(d);
+        return FAILURE(failure, STATUS_INVALID,
+                       "the URL escapes a control character: write a percent sign as %%25");
+    }
     size_t len = strlen(d->root);
     while (len > 1 && d->root[len - 1] == '/')
         len--;

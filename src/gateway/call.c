@@ -1,6 +1,7 @@
 #include "gateway/call.h"
 
 #include "base/container.h"
+#include "base/percent.h"
 #include "gateway/request.h"
 #include "gateway/session.h"
 #include "rpc/server/in_process.h"
@@ -59,7 +60,7 @@ enum rpc_code gateway__call_status(const struct gateway__call *call,
     const char *code = gateway__fields_find(&call->trailers, "grpc-status");
     const char *detail = gateway__fields_find(&call->trailers, "grpc-message");
     snprintf(ret_detail, GATEWAY__DETAIL_BYTES_MAX, "%s", detail != NULL ? detail : "");
-    gateway__percent_decode(ret_detail);
+    percent_decode(ret_detail);
     return code != NULL ? (enum rpc_code)strtoul(code, NULL, 10) : RPC_UNKNOWN;
 }
 

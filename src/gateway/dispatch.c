@@ -1,4 +1,5 @@
 /* Chooses a request's handler by its path and its listener, and serves the simple pages. */
+#include "base/percent.h"
 #include "gateway/request.h"
 #include "gateway/routes.h"
 #include "rpc/server/in_process.h"
@@ -192,7 +193,7 @@ static void parse_target(struct gateway__request *request) {
     char *query = strdup(scheme_end == NULL ? target : strchrnul(scheme_end + 3, '/'));
     CHECK(query != NULL);
     request->path = strsep(&query, "?");
-    gateway__percent_decode(request->path);
+    percent_decode(request->path);
     gateway__fields_add_query(&request->query, query);
 }
 

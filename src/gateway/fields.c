@@ -1,10 +1,10 @@
 #include "gateway/fields.h"
 
 #include "base/check.h"
+#include "base/percent.h"
 
 #include <openssl/evp.h>
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,9 +33,9 @@ void gateway__fields_add_query(struct gateway__buffer *fields, char *query) {
     while (query != NULL) {
         char *value = strsep(&query, "&");
         char *name = strsep(&value, "=");
-        gateway__percent_decode(name);
+        percent_decode(name);
         if (value != NULL)
-            gateway__percent_decode(value);
+            percent_decode(value);
         gateway__fields_add(fields, name, value != NULL ? value : "");
     }
 }
@@ -65,22 +65,6 @@ size_t gateway__fields_count(const struct gateway__buffer *fields, const char *n
         count +=
             strcmp(field.name, name) == 0 && (value == NULL || strcmp(field.value, value) == 0);
     return count;
-}
-
-/* Decodes the %XX escape at the start of `text`. Returns 0 if there is none. */
-static char escaped_byte(const char *text) {
-    if (text[0] != '%' || !isxdigit((uint8_t)text[1]) || !isxdigit((uint8_t)text[2]))
-        return 0;
-    return (char)strtoul((char[]){text[1], text[2], '\0'}, NULL, 16);
-}
-
-void gateway__percent_decode(char *text) {
-    for (const char *from = text; *from != '\0'; text++) {
-        char byte = escaped_byte(from);
-        *text = byte != 0 ? byte : *from;
-        from += byte != 0 ? 3 : 1;
-    }
-    *text = '\0';
 }
 
 const char *gateway__after(const char *text, const char *prefix) {

@@ -27,9 +27,6 @@ const char *gateway__fields_find(const struct gateway__buffer *fields, const cha
 size_t gateway__fields_count(const struct gateway__buffer *fields, const char *name,
                              const char *value);
 
-/* Replace each %XX but %00 by its byte, in place. */
-void gateway__percent_decode(char *text);
-
 /* Returns the rest of `text` after `prefix`, or NULL if `text` is NULL or lacks the prefix. */
 const char *gateway__after(const char *text, const char *prefix);
 

@@ -34,7 +34,8 @@ static void a_url_is_never_guessed_or_cut(void **state) {
     (void)state;
     char url[BACKUP_URL_BYTES_MAX + 1];
     snprintf(url, sizeof url, "file:///%01016d", 0);
-    const char *const urls[] = {url, "disk:///path", "gs://bucket", "file://relative"};
+    const char *const urls[] = {
+        url, "disk:///path", "gs://bucket", "file://relative", "file:///a%00b", "file:///100%10"};
     for (size_t i = 0; i < sizeof urls / sizeof urls[0]; i++)
         assert_int_equal(try_open((struct backup_location){.url = urls[i]}), STATUS_INVALID);
 }
