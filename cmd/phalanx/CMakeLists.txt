@@ -2,7 +2,7 @@ phalanx_program(phalanx cli
   FOLDERS line output client shared shared/* complete
     keys keys/* changes config config/* coordination monitoring monitoring/* maintenance backup migration
     membership security setup
-  PRIVATE json-c sodium z
+  PRIVATE crypto json-c sodium z
   ROOMS about backup debug findings health rpc pki gossip recovery etcd_data store kv raft ground)
 
 # The loader searches the libraries in link order, and reaches gRPC's C++ runtime only after some

@@ -3,6 +3,8 @@
 #include "base/bytes.h"
 #include "base/check.h"
 
+#include <openssl/asn1.h>
+
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -60,17 +62,9 @@ static uint32_t utf16_unit(const struct text_file *f, size_t at) {
     return f->is_big_endian ? first << 8 | second : second << 8 | first;
 }
 
-static char *put_utf8(char *to, uint32_t code) {
-    static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
-    int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-    *to++ = (char)(leads[more] | code >> (6 * more));
-    while (more-- > 0)
-        *to++ = (char)(0x80 | (code >> (6 * more) & 0x3f));
-    return to;
-}
-
 /* Returns the end of `text`, or NULL for an unpaired surrogate. An incomplete character stays in
- * `raw`. iconv() would load a module for this, which the release archive cannot rely on. */
+ * `raw`. iconv() would load a module for this, which the release archive cannot rely on, and
+ * OPENSSL_uni2utf8() returns other characters for an unpaired surrogate. */
 static char *take_utf16(struct text_file *f) {
     enum { HIGH = 0xd800, LOW = 0xdc00, KIND = 0xfc00 };
     char *to = f->text;
@@ -84,7 +78,7 @@ static char *take_utf16(struct text_file *f) {
             return NULL;
         if (is_pair)
             code = 0x10000 + ((code - HIGH) << 10) + (utf16_unit(f, at + 2) - LOW);
-        to = put_utf8(to, code);
+        to += UTF8_putc((uint8_t *)to, 4, code);
         at += is_pair ? 4 : 2;
     }
     consume(f, at);

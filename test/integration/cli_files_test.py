@@ -31,6 +31,8 @@ def imports_text_however_it_was_saved(story):
                         (b"\n```json\n[]\n", "Markdown"), (b"\n// keys\n[]\n", "comment")):
         sh.fails(ERROR, "import", stdin=data, says=["line 2", cause])
     sh.fails(ERROR, "import", stdin="a\t12".encode("utf-16")[:-1], says=["cannot read"])
+    for unpaired in ("\udc41", "\ud83d"):
+        sh.fails(ERROR, "import", stdin=f"a\t{unpaired}b\n".encode("utf-16", "surrogatepass"), says=["cannot read"])
     expect(sh.ok("export") == b"")
     sh.fails(OK, "import", stdin=b"key\tvalue\n", says=["warning: line 1", "header"])
 

@@ -1,5 +1,7 @@
 #include "phalanx/keys/txn_words.h"
 
+#include <openssl/asn1.h>
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -48,14 +50,8 @@ static bool take_digits(struct bytes *text, size_t count, int base, uint32_t *re
 
 /* Encodes `code` as UTF-8. Returns the length, or 0 if the code point is invalid. */
 static size_t put_utf8(uint32_t code, uint8_t *to) {
-    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
-    if (code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
-        return 0;
-    size_t more = (size_t)(code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-    for (size_t i = more; i > 0; i--, code >>= 6)
-        to[i] = (uint8_t)(0x80 | (code & 0x3f));
-    to[0] = (uint8_t)(leads[more] | code);
-    return more + 1;
+    int len = UTF8_putc(to, 4, code);
+    return len > 0 ? (size_t)len : 0;
 }
 
 /* Decodes the escape after a backslash. Returns the number of bytes written, or 0 if invalid. */
