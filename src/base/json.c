@@ -2,6 +2,8 @@
 
 #include "base/bounds.h"
 
+#include <sodium.h>
+
 void json_begin_value(struct json *j, const char *key) {
     if (j->needs_comma)
         text_put(j->w, ",");
@@ -55,12 +57,11 @@ void json_hex(struct json *j, const char *key, uint64_t value) {
 }
 
 void json_hex_bytes(struct json *j, const char *key, struct bytes value) {
-    static const char digits[] = "0123456789abcdef";
     json_begin_value(j, key);
     text_put(j->w, "\"");
     for (size_t i = 0; i < value.len; i++) {
-        const char pair[] = {digits[value.data[i] >> 4], digits[value.data[i] & 15]};
-        text_put_bytes(j->w, bytes_of(pair, sizeof pair));
+        char pair[sizeof "ff"];
+        text_put(j->w, sodium_bin2hex(pair, sizeof pair, &value.data[i], 1));
     }
     text_put(j->w, "\"");
 }

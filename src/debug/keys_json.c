@@ -1,22 +1,10 @@
 /* /debug/keys. */
 #include "debug/pages.h"
 
-static void put_hex(struct json *j, const char *name, struct bytes bytes) {
-    static const char digits[] = "0123456789abcdef";
-    char text[2 * KEY_BYTES_MAX + 1];
-    CHECK(bytes.len <= KEY_BYTES_MAX);
-    for (size_t i = 0; i < bytes.len; i++) {
-        text[2 * i] = digits[bytes.data[i] >> 4];
-        text[2 * i + 1] = digits[bytes.data[i] & 15];
-    }
-    text[2 * bytes.len] = '\0';
-    json_text(j, name, text);
-}
-
 static void put_key(struct json *j, const struct debug_key *key) {
     json_open(j, NULL, '{');
     json_bytes(j, "key", bytes_of(key->key, key->key_len));
-    put_hex(j, "key_hex", bytes_of(key->key, key->key_len));
+    json_hex_bytes(j, "key_hex", bytes_of(key->key, key->key_len));
     json_bytes(j, "value", bytes_of(key->value, key->value_len));
     json_u64(j, "value_bytes", key->value_bytes);
     json_i64(j, "mod_revision", key->mod_revision);

@@ -4,6 +4,7 @@
 
 #include <execinfo.h>
 #include <link.h>
+#include <sodium.h>
 #include <string.h>
 
 #define FRAMES_MAX 48
@@ -21,7 +22,6 @@ static size_t padded(size_t bytes) {
 }
 
 static void read_build_id(const uint8_t *notes, size_t len, struct frame *frame) {
-    static const char digits[] = "0123456789abcdef";
     ElfW(Nhdr) note;
     for (size_t at = 0; at + sizeof note <= len; at += padded(note.n_descsz)) {
         memcpy(&note, notes + at, sizeof note);
@@ -29,10 +29,7 @@ static void read_build_id(const uint8_t *notes, size_t len, struct frame *frame)
         if (note.n_type != NT_GNU_BUILD_ID || note.n_descsz > BUILD_ID_BYTES_MAX ||
             at + note.n_descsz > len)
             continue;
-        for (size_t i = 0; i < note.n_descsz; i++) {
-            frame->build_id[2 * i] = digits[notes[at + i] >> 4];
-            frame->build_id[2 * i + 1] = digits[notes[at + i] & 15];
-        }
+        sodium_bin2hex(frame->build_id, sizeof frame->build_id, notes + at, note.n_descsz);
     }
 }
 

@@ -11,6 +11,7 @@
 #include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -115,8 +116,7 @@ static void sign(X509 *certificate, const struct signer *issuer) {
 static void print_fingerprint(const X509 *ca, char ret_text[static PKI_FINGERPRINT_BYTES]) {
     uint8_t digest[EVP_MAX_MD_SIZE];
     CHECK(X509_pubkey_digest(ca, EVP_sha256(), digest, NULL));
-    for (size_t i = 0; i < PKI_FINGERPRINT_BYTES / 2; i++)
-        snprintf(ret_text + 2 * i, sizeof "ff", "%02x", digest[i]);
+    sodium_bin2hex(ret_text, PKI_FINGERPRINT_BYTES, digest, PKI_FINGERPRINT_BYTES / 2);
 }
 
 static struct signer ca_of(const struct pki_ca *config) {

@@ -1,5 +1,6 @@
 #include "pki/describe.h"
 
+#include "base/check.h"
 #include "pki/pki.h"
 
 #include <openssl/err.h>
@@ -32,8 +33,7 @@ struct node_certificate pki_describe(const X509 *certificate) {
     const ASN1_INTEGER *number = X509_get0_serialNumber(certificate);
     const uint8_t *serial = ASN1_STRING_get0_data(number);
     size_t len = least((size_t)ASN1_STRING_length(number), NODE_SERIAL_LEN_MAX / 2);
-    for (size_t i = 0; i < len; i++)
-        snprintf(facts.serial + 2 * i, sizeof "FF", "%02X", serial[i]);
+    CHECK(OPENSSL_buf2hexstr_ex(facts.serial, sizeof facts.serial, NULL, serial, len, '\0'));
     copy_name(X509_get_subject_name(certificate), NID_commonName, facts.user, sizeof facts.user);
     copy_name(X509_get_issuer_name(certificate), NID_commonName, facts.issuer, sizeof facts.issuer);
     if (strncmp(facts.issuer, CLUSTER_KEY_CA_NAME " ", sizeof CLUSTER_KEY_CA_NAME) != 0)

@@ -79,7 +79,7 @@ void cli_print_bytes(FILE *out, struct bytes bytes, enum cli_encoding encoding) 
 
 /* The caller has locked `out`, or is its only user. */
 static void print_escape(FILE *out, uint8_t c) {
-    static const char digits[] = "0123456789abcdef";
+    char digits[sizeof "ff"];
     putc_unlocked('\\', out);
     switch (c) {
     case '\n': putc_unlocked('n', out); return;
@@ -87,8 +87,8 @@ static void print_escape(FILE *out, uint8_t c) {
     case '\\': putc_unlocked('\\', out); return;
     default:
         putc_unlocked('x', out);
-        putc_unlocked(digits[c >> 4], out);
-        putc_unlocked(digits[c & 15], out);
+        cli_encode(CLI_HEX, bytes_of(&c, 1), digits);
+        fputs_unlocked(digits, out);
     }
 }
 
