@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Runs each language's linter, and mypy on Python outside test/.
 
-    scripts/lint.py           every file added after release 2.1.0, and the format of all C files
+    scripts/lint.py           every file added after release 2.1.0; the format and the banned calls of all C files
     scripts/lint.py FILE...   these files
     scripts/lint.py --format  formats all C files
 
@@ -97,6 +97,12 @@ def node_tools() -> Path:
 def format_command() -> Command:
     """clang-format is pinned, because another version formats the same style differently."""
     return ["env", f"PATH={python_tools()}/bin:{os.environ['PATH']}", ROOT / "test/format_test.sh"]
+
+
+def banned_calls_command(named: list[str]) -> Command:
+    """No file is exempt, because a second copy of some plumbing may be in any of them."""
+    files = named or [str(path) for top in ("cmd", "src") for path in sorted(Path(top).rglob("*.[ch]"))]
+    return [sys.executable, ROOT / "scripts/banned_calls.py", *files]
 
 
 def shared_c_inputs() -> bytes:
@@ -196,6 +202,7 @@ def main() -> int:
     os.chdir(ROOT)
     files = named or new_files()
     commands: list[Command] = [] if named else [format_command()]
+    commands.append(banned_calls_command(named))
     count = 0
     for language, commands_for in LINTERS.items():
         if matching := [file for file in files if language_of(file) == language]:

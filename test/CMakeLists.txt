@@ -117,6 +117,8 @@ function(phalanx_python_test name labels script)
     ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache")
 endfunction()
 
+phalanx_python_test(style/banned_calls_test style banned_calls_test.py)
+
 include(integration/areas.cmake)
 file(GLOB files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS integration/*_test.py)
 foreach(file IN LISTS files)
