@@ -1,5 +1,5 @@
 # The folders that every module may use are one library.
-phalanx_room(ground FOLDERS base node os PRIVATE sodium)
+phalanx_room(ground FOLDERS base node os PRIVATE crypto curl sodium)
 
 add_subdirectory(raft)
 add_subdirectory(health)

@@ -7,13 +7,14 @@ file(GLOB modules CONFIGURE_DEPENDS page/*.js)
 list(REMOVE_ITEM modules ${CMAKE_CURRENT_SOURCE_DIR}/page/load.js)
 list(TRANSFORM modules REPLACE "(.+)" "export * from \"\\1\";\n" OUTPUT_VARIABLE exports)
 list(JOIN exports "" exports)
+file(GLOB_RECURSE jsdiff ${CMAKE_SOURCE_DIR}/third_party/jsdiff/*.js)
 set(entry ${CMAKE_CURRENT_BINARY_DIR}/modules.js)
 set(dashboard ${CMAKE_CURRENT_BINARY_DIR}/dashboard.js)
 file(CONFIGURE OUTPUT ${entry} CONTENT "${exports}")
 add_custom_command(
   OUTPUT ${dashboard}
   COMMAND ${ESBUILD} ${entry} --bundle --format=esm --log-level=warning --outfile=${dashboard}
-  DEPENDS ${modules} ${entry}
+  DEPENDS ${modules} ${jsdiff} ${entry}
   COMMENT "Bundling the dashboard"
   VERBATIM)
 
