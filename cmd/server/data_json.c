@@ -322,8 +322,7 @@ void data_json_list_deleted_key(struct json *j, struct bytes key) {
     json_close(j, '}');
 }
 
-void data_json_end_listing(struct json *j, struct bytes next, uint64_t scanned_count) {
-    json_close(j, ']');
+static void put_listing_end(struct json *j, struct bytes next, uint64_t scanned_count) {
     json_u64(j, "scanned", scanned_count);
     json_bool(j, "more", next.len > 0);
     json_hex_bytes(j, "next_hex", next);
@@ -331,15 +330,34 @@ void data_json_end_listing(struct json *j, struct bytes next, uint64_t scanned_c
     text_put(j->w, "\n");
 }
 
+void data_json_end_listing(struct json *j, struct bytes next, uint64_t scanned_count) {
+    json_close(j, ']');
+    put_listing_end(j, next, scanned_count);
+}
+
+/* A key beyond KEY_BYTES_MAX is not listed. No page can start at one, so the next page starts after
+ * all keys that begin like it, which are too long as well. */
 void data_json_print_tree(const struct kv_response *scan, struct text_writer *w) {
+    uint8_t after[KEY_BYTES_MAX];
+    struct bytes next = scan->next;
+    bool has_long_keys = next.len > KEY_BYTES_MAX;
+    if (has_long_keys)
+        next = bytes_of(after, kv_prefix_end(bytes_of(next.data, KEY_BYTES_MAX), after));
     struct json j = data_json_begin_listing(scan->revision, w);
     for (size_t key = 0, folder = 0; key < scan->item_count || folder < scan->folder_count;) {
         if (key == scan->item_count ||
             (folder < scan->folder_count &&
              bytes_compare(scan->folders[folder], scan->items[key].key) < 0))
             list_folder(&j, scan->folders[folder++]);
-        else
+        else if (scan->items[key].key.len <= KEY_BYTES_MAX)
             data_json_list_key(&j, scan, key++);
+        else {
+            has_long_keys = true;
+            key++;
+        }
     }
-    data_json_end_listing(&j, scan->next, scan->item_count + scan->folder_count);
+    json_close(&j, ']');
+    if (has_long_keys)
+        json_bool(&j, "has_long_keys", true);
+    put_listing_end(&j, next, scan->item_count + scan->folder_count);
 }

@@ -136,9 +136,12 @@ static enum status log_in(struct server *s, const struct debug_client *client,
     return status;
 }
 
+static void take_tree(void *context, const struct kv_response *response);
+
 static enum status ask_as_user(struct server *s, const struct debug_client *client,
                                struct bytes prefix, struct question *question) {
-    question->request.omits_long_keys = true; /* the pages name a key in their URLs */
+    /* The pages name a key in their URLs. Only the tree looks at long keys, to say they exist. */
+    question->request.omits_long_keys = question->take != take_tree;
     enum status status = ask(s, question);
     if (question->problem >= KV_PROBLEM_NO_LOGIN &&
         question->problem <= KV_PROBLEM_PERMISSION_DENIED)

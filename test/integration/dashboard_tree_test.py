@@ -52,6 +52,23 @@ def the_tree_leads_to_awkward_keys_and_follows_changes(story):
 
 
 @test
+def the_tree_says_that_it_omits_long_keys(story):
+    server = start(story, ["a/z", "b/" + "k" * 478])
+    long_keys = b"".join(b"a/%04d%s\tv\n" % (i, b"k" * 480) for i in range(501))  # more than a page
+    Shell(server.address).ok("import", stdin=long_keys)
+    tab = open_tab(story, server)
+    tab.see_rows(["a/", "b/"])
+    tab.click("b/", "#tree .name")
+    tab.see("#tree", "k" * 478)
+    expect("480 bytes" not in tab.text("#tree"))
+    tab.click("a/", "#tree .name")
+    tab.see("#tree", "Keys over 480 bytes are not shown")
+    tab.click("Show more", "#tree .name")
+    tab.wait("[...document.querySelectorAll('#tree .name')].some((name) => name.textContent === 'z')", "the next page")
+    tab.expect_quiet()
+
+
+@test
 def it_works_with_the_keyboard_and_on_a_phone(story):
     tab = open_tab(story, start(story, ["app/db/host", "app/db/port", "app/name", "web/x"]))
     tab.see_rows(["app/", "web/"])

@@ -14,7 +14,7 @@ export const detailOf = ({ value_bytes: size, has_lease: hasLease }) => (size ==
 /** @param {(link: string) => boolean} hasDraft */
 export function createTree(hasDraft) {
   const list = byId('tree');
-  const listings = new Map(); // by folder: { entries, next, pageCount, error }
+  const listings = new Map(); // by folder: { entries, next, pageCount, hasLongKeys, error }
   const open = new Set(['']);
   const closedSinceSelection = new Set(); // a slow response must not open these again
   let selected = { hex: '', isKey: false };
@@ -56,13 +56,14 @@ export function createTree(hasDraft) {
     return [
       ...(error && hex !== '' ? [note(`Failed to load: ${error.message}.`)] : []),
       ...rowsOf(entries),
+      ...(listing.hasLongKeys ? [{ ...note('Keys over 480 bytes are not shown; phalanx ls lists them.'), id: `long ${hex}` }] : []),
       ...(next ? [more, ...rowsOf(entriesBeyond(hex, next))] : []),
     ];
   }
 
   function draw() {
-    const { entries, error } = listings.get('') ?? {};
-    const note = entries?.length === 0 ? 'There are no keys yet.' : '';
+    const { entries, hasLongKeys, error } = listings.get('') ?? {};
+    const note = entries?.length === 0 && !hasLongKeys ? 'There are no keys yet.' : '';
     show(rowsOfFolder('', 1));
     setText(byId('tree-note'), error ? `Failed to load: ${error.message}.` : note);
   }
@@ -75,6 +76,7 @@ export function createTree(hasDraft) {
       do {
         const page = await fetchPage(hex, listing.next);
         Object.assign(listing, { entries: [...listing.entries, ...page.entries], next: page.next_hex, pageCount: listing.pageCount + 1 });
+        listing.hasLongKeys ||= page.has_long_keys;
       } while (listing.next && listing.pageCount < (listings.get(hex)?.pageCount ?? 1));
       listings.set(hex, listing);
     } catch (error) {
