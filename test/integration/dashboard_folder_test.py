@@ -157,7 +157,7 @@ def a_folder_that_failed_to_load_returns_with_its_node(story):
     tab.see("#revisions-note", "Loading…")
     tab.wait("document.getElementById('revisions-note').textContent.includes('Failed to load')", "the error", 90)
     node.launch()
-    tab.wait(f"{visible('#revisions li')}.length > 0", "the changes", 60)
+    tab.see("#revisions li")
 
 
 @test

@@ -161,8 +161,11 @@ export function createData(leftTab) {
     if (isRefresh) shown = state;
     hasFailed = errors.some(Boolean) || (hasFailed && !isRefresh);
     byId('scan').hidden = isKey || Boolean(failure) || !byId('folders').hidden || !access.mayReadAll(place.hex);
+    // Waiting for an unreachable node has cost it nothing, so its next status starts the next load.
+    const isUnreachable = errors.some((error) => error && [undefined, 502].includes(error.status));
+    const pauseMs = isUnreachable ? 0 : PAUSE_FACTOR * (performance.now() - beganAtMs);
     // A refused request is not repeated: the browser would ask for a password again, and the audit log would fill.
-    if (!errors.some((error) => [401, 403].includes(error?.status))) dueAtMs = performance.now() + PAUSE_FACTOR * (performance.now() - beganAtMs);
+    if (!errors.some((error) => [401, 403].includes(error?.status))) dueAtMs = performance.now() + pauseMs;
   }
 
   function update() {
