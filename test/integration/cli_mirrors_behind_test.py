@@ -9,6 +9,9 @@ from support.scene import enable
 from support.shell import OK, Shell
 from support.story import wait_until
 
+# The report outlives a stopped process.
+REPORT = ("-report", "-ttl", "10m")
+
 
 def states_of(sh, *flags):
     return {one["host"]: one["state"] for one in sh.json("mirrors", *flags)["mirrors"]}
@@ -24,7 +27,7 @@ def a_stopped_mirror_is_behind_and_fails_after_the_grace_period(story):
     sh = Shell(server.address)
     for key in ("put/a", "delete/a", "delete/b", "calm/a"):
         sh.ok("put", key, "1")
-    mirrors = [Background(story, server.address, "mirror", f"{name}/", name, "-report", "-hostname", name, "-ttl", "10m")
+    mirrors = [Background(story, server.address, "mirror", f"{name}/", name, *REPORT, "-hostname", name)
                for name in ("put", "delete", "calm")]
     wait_for_states(sh, put="loaded", delete="loaded", calm="loaded")
     for mirror in mirrors:
@@ -49,8 +52,8 @@ def a_stopped_mirror_is_behind_and_fails_after_the_grace_period(story):
 def role(name, *folders):
     return (f'Auth/RoleAdd name:"{name}"', f'Auth/UserAdd name:"{name}" password:"p"',
             f'Auth/UserGrantRole user:"{name}" role:"{name}"',
-            *(f'Auth/RoleGrantPermission name:"{name}" perm:{{permType:READWRITE key:"{folder}/" range_end:"{folder}0"}}'
-              for folder in folders))
+            *(f'Auth/RoleGrantPermission name:"{name}" '
+              f'perm:{{permType:READWRITE key:"{folder}/" range_end:"{folder}0"}}' for folder in folders))
 
 
 @test
@@ -59,7 +62,7 @@ def a_mirror_without_its_permission_is_behind(story):
     sh, root = Shell(server.address), ("-user", "root:r")
     sh.ok("put", "c/a", "1")
     enable(server.client(), *role("web", "c", ".phalanx-mirrors"), *role("monitor", ".phalanx-mirrors"))
-    Background(story, server.address, "mirror", "c/", "etc", "-report", "-hostname", "web", "-ttl", "10m", "-user", "web:p")
+    Background(story, server.address, "mirror", "c/", "etc", *REPORT, "-hostname", "web", "-user", "web:p")
     wait_until(lambda: states_of(sh, *root) == {"web": "loaded"}, 30, "the report")
     status, _, errors = sh("mirrors", "-hosts", "web", "-user", "monitor:p")
     expect(status == OK and b"cannot tell whether the mirrors of c/ are behind" in errors, errors)

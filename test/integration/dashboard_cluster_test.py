@@ -65,7 +65,8 @@ def settled_incidents(cluster):
         stories = [fetch(node) for node in cluster]
         is_over = all(alert["until_ms"] for one in stories for alert in one["alerts"])
         is_whole = not any("problem" in member for one in stories for member in one["members"])
-        return is_over and is_whole and all(one["incidents"] == stories[0]["incidents"] for one in stories) and stories[0]
+        is_same = all(one["incidents"] == stories[0]["incidents"] for one in stories)
+        return is_over and is_whole and is_same and stories[0]
     return wait_until(agreed, 60, "that all members tell the same")["incidents"]
 
 
@@ -79,7 +80,8 @@ def rows_of_all_pages(browser, cluster, count):
 
 def expect_span(fact, from_ms, until_ms):
     slack_ms = patient(SLACK_MS)
-    expect(abs(fact["from_ms"] - from_ms) < slack_ms and abs(fact["until_ms"] - until_ms) < slack_ms, fact, from_ms, until_ms)
+    expect(abs(fact["from_ms"] - from_ms) < slack_ms and abs(fact["until_ms"] - until_ms) < slack_ms,
+           fact, from_ms, until_ms)
 
 
 def absence_of(incident, node):
@@ -101,7 +103,8 @@ def every_page_tells_one_outage_although_its_survivor_restarted(story):
     survivor.kill()
     survivor.launch()
     wait_for_finding(survivor, "PhalanxNoLeader", 5)
-    gaps = wait_for_text(show(browser, survivor), "#incidents-gaps", f"{leader.name} is unreachable, so its records are missing")
+    show(browser, survivor)
+    gaps = wait_for_text(browser, "#incidents-gaps", f"{leader.name} is unreachable, so its records are missing")
     expect(f"{follower.name} is unreachable" in gaps and "clients are missing" in browser.text("#load-node"), gaps)
     from_ms = fetch(survivor)["outage_from_ms"]
     expect(abs(from_ms - leader_lost_ms) < patient(SLACK_MS), from_ms, leader_lost_ms)
@@ -135,7 +138,7 @@ def every_page_tells_two_failures_apart(story):
         (*_, end_ms) = sorted(fact["until_ms"] for incident in settled_incidents(cluster) for fact in incident["facts"])
         wait_until(lambda end_ms=end_ms: now_ms() > end_ms + 5000 + SLACK_MS, 30, "a pause between the failures")
     rows = rows_of_all_pages(Browser(story), cluster, 2)
-    for (text, _, note), node, other in zip(rows, (second, first), (first, second)):
+    for (text, _, note), node, other in zip(rows, (second, first), (first, second), strict=True):
         expect(f": {node.name} was unreachable" in text and f" {node.name} was not running" in note, rows)
         expect(f" {other.name} was" not in text + note, rows)
 
@@ -200,7 +203,8 @@ def only_root_sees_the_clients_and_nobody_the_key_names_of_other_members(story):
         seen = browser.wait("fetch('debug/cluster').then((response) => response.json())"
                             ".then((seen) => seen.members.every(({ load }) => load) && seen)", "all members")
         text = json.dumps(seen)
-        expect(len(seen["members"]) == len(list(cluster)) and ("127.0.0.1" in text) == sees_clients and "secret" not in text, text)
+        expect(len(seen["members"]) == len(list(cluster)), text)
+        expect(("127.0.0.1" in text) == sees_clients and "secret" not in text, text)
 
 
 if __name__ == "__main__":

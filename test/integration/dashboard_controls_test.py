@@ -118,7 +118,8 @@ def the_first_screen_of_a_phone_has_the_leader_and_the_backup(story):
     expect("BACKUP_URL" in browser.text("#backup"))
     fact = {"name": "PhalanxNoLeader", "severity": "critical", "about": "", "section": "topology", "also_on": [],
             "text": "no quorum, so writes were unavailable: 2 of 3 voters were not running"}
-    incidents = [{"facts": [{**fact, "from_ms": at_ms, "until_ms": at_ms + 9000}] * 2} for at_ms in range(0, 100000, 20000)]
+    incidents = [{"facts": [{**fact, "from_ms": at_ms, "until_ms": at_ms + 9000}] * 2}
+                 for at_ms in range(0, 100000, 20000)]
     cluster = {"incidents": incidents, "incident_count": len(incidents), "members": []}
     below = browser.evaluate(BELOW_THE_FOLD.replace("CLUSTER", json.dumps(cluster)))
     expect(below == ["incidents-more"], below)

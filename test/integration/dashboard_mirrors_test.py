@@ -100,7 +100,8 @@ def a_stopped_mirror_is_behind_once_its_folder_changes(story):
     wait_for_text(browser, "1 host, 0 failed, 1 behind.")
     expect(not browser.evaluate(IS_GREEN) and "behind: loaded revision" in browser.text("#mirrors"))
     browser.evaluate("document.getElementById('tab-overview').click()")
-    browser.wait("document.getElementById('mirrors-alert').innerText.includes('1 of 1 mirror behind. web')", "the alert")
+    browser.wait("document.getElementById('mirrors-alert').innerText.includes('1 of 1 mirror behind. web')",
+                 "the alert")
     mirror.send_signal(signal.SIGCONT)
     browser.wait("document.getElementById('mirrors-alert').hidden", "the end of the alert")
 
