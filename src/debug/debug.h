@@ -62,7 +62,7 @@
  * - `cpu_cores`: processor time in the last second; 1.000 is one core all the time. The disk is
  *   that of the data directory; `disk_full_in_ms` is when it will be full at the rate of the last
  *   minutes, and null while it does not fill up. `certificates_end_ms`: when the first certificate
- *   that the node needs expires, since 1970; null without TLS. All null of nodes before 2.1.
+ *   that the node needs expires, since 1970; null without TLS.
  * - `store.compact_revision`: revisions before it can no longer be read; 0: all can. `history_s` is
  *   the age of the oldest readable one; 0: unknown. `versions` are those kept of all keys,
  *   deletions included.

@@ -26,15 +26,15 @@ struct peers_target {
     char address[ADDRESS_BYTES_MAX];
 };
 
-/* What a node advertises on each connection, from version 2.2 on. Empty texts: it serves clients
- * and peers at the address in its hello. */
+/* What a node advertises on each connection. Empty texts: it serves clients and peers at the
+ * address in its hello. */
 struct peers_profile {
     char peer_urls[URLS_BYTES_MAX];
     char client_urls[URLS_BYTES_MAX];
     char client_address[ADDRESS_BYTES_MAX];
     bool is_restored; /* from a snapshot, and its cluster is not complete yet */
     uint8_t restored_digest[SHA256_BYTES];
-    uint8_t standing[256]; /* lifecycle_standing_encode(); from version 2.3 on */
+    uint8_t standing[256]; /* lifecycle_standing_encode() */
     size_t standing_len;
 };
 
@@ -238,8 +238,7 @@ size_t peers_told(const struct peers *peers, raft_id id, const struct node_findi
 void peers_send_survey(struct peers *peers, raft_id id, struct bytes note);
 /* Send this node's state hashes to the connected peers of its cluster. Once a second. */
 void peers_tell_hashes(struct peers *peers, const struct node_hashes *hashes);
-/* The hashes that a peer sent recently, borrowed until the next event. NULL: it has sent none, as
- * versions before 2.9 never do. */
+/* The hashes that a peer sent recently, borrowed until the next event. NULL: it has sent none. */
 const struct node_hashes *peers_hashes(const struct peers *peers, raft_id id);
 /* Fill in what is known of another node: its address, connection, newest digest. */
 void peers_describe(const struct peers *peers, raft_id id, struct node_member *member);
