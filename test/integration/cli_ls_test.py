@@ -53,12 +53,16 @@ def lists_what_a_user_may_read(story):
     folders.expect_every_folder(user, shop)
     expect(user.ok("ls", "teams/shop") == b"teams/shop/color\nteams/shop/db/\n")
     expect([line.split()[-1] for line in user.ok("ls", "-lR").splitlines()] == shop)
-    user.fails(NOT_FOUND, "ls", "teams/shop/nothing")
+    user.fails(NOT_FOUND, "ls", "teams/shop/nothing", says=["among those that you may read"])
     user.fails(ERROR, "ls", "vault", says=['you have no read permission for any key under "vault/"'])
     mixed = folders.User(sh.address, PHALANX_USER="mixed:m")
     expect(mixed.ok("ls", "teams/bank/open") == b"teams/bank/open\n")
     mixed.fails(NOT_FOUND, "ls", "empty")
     folders.User(sh.address, PHALANX_USER="none:n").fails(ERROR, "ls", says=["no read permission"])
+    root = folders.User(sh.address, PHALANX_USER="root:r")
+    root.ok("delete", "teams/shop/", "-prefix")
+    user.fails(NOT_FOUND, "ls", "teams/shop", says=["among those that you may read"])
+    root.fails(NOT_FOUND, "ls", "nothing", says=["no such key or folder\n"])
 
 
 @test
