@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 
-from support import expect, main, test  # noqa: E402
+from support import expect, folders, main, test  # noqa: E402
 from support.backup import Archive, wait_until_archived  # noqa: E402
 from support.client import insist  # noqa: E402
 from support.copies import copy_of, expect_serving, expect_stopped  # noqa: E402
@@ -110,6 +110,16 @@ def a_first_read_rule_means_the_same_to_both_versions(story):
         wait_until(lambda node=node: modes(node) == ["quorum", "everywhere"], 30, f"the rules on {node.name}")
         node.put("key", node.name)
         expect(all(other.get("key").value == node.name.encode() for other in cluster))
+
+
+@test
+def the_new_cli_lists_what_a_user_of_the_previous_version_may_read(story):
+    (node,) = start_previous(story, 1)
+    sh = Shell(node.address)
+    readable = [b"teams/shop/color", b"teams/shop/db/host"]
+    folders.fill(sh, [*readable, b"teams/bank/open", b"vault/x"])
+    folders.enable_users(sh)
+    folders.expect_every_folder(folders.User(sh.address, PHALANX_USER="shop:s"), readable)
 
 
 @test
