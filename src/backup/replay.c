@@ -3,6 +3,7 @@
 
 #include "backup/clock_faults.h"
 #include "base/date.h"
+#include "os/temporary_directory.h"
 
 #include <inttypes.h>
 
@@ -31,14 +32,15 @@ enum status backup__start_from(struct backup_replay *r, struct backup_object *ba
                          : r->target.is_replacing
                              ? store_restore_new_replacing(directory, r->target.name, &r->restore)
                              : store_restore_new(directory, r->target.name, &r->restore);
+    if (status != STATUS_OK && !directory)
+        temporary_directory_explain(status, &r->archive->failure);
+    else if (status != STATUS_OK)
+        failure_print(&r->archive->failure, "%s: %s", store_directory_path(directory),
+                      status == STATUS_BUSY
+                          ? "already holds data: choose a new directory, or add -replace"
+                          : status_text(status));
     if (status != STATUS_OK)
-        return FAILURE(&r->archive->failure, status == STATUS_DISK_FULL ? status : STATUS_IO,
-                       "%s: %s",
-                       directory ? store_directory_path(directory)
-                                 : "the temporary directory (TMPDIR)",
-                       status == STATUS_BUSY
-                           ? "already holds data: choose a new directory, or add -replace"
-                           : status_text(status));
+        return status == STATUS_DISK_FULL ? status : STATUS_IO;
     if (r->omits_keys)
         store_restore_omit_keys(r->restore);
     status = backup__load_base(r->archive, base, r->restore);

@@ -1,3 +1,4 @@
+#include "os/temporary_directory.h"
 #include "recovery/internal.h"
 #include "store/owner.h"
 
@@ -71,9 +72,10 @@ static enum status finish(struct recovery *r, enum status status,
     store_restore_free(r->restore);
     if (status == STATUS_OK)
         *ret_result = r->result;
+    else if (!*r->failure->text && !r->target_path)
+        temporary_directory_explain(status, r->failure);
     else if (!*r->failure->text)
-        failure_print(r->failure, "%s: %s",
-                      r->target_path ? r->target_path : "the temporary directory (TMPDIR)",
+        failure_print(r->failure, "%s: %s", r->target_path,
                       status == STATUS_BUSY
                           ? "already holds data: choose a new directory, or add -replace"
                           : status_text(status));

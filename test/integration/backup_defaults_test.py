@@ -144,7 +144,8 @@ def the_status_names_a_span_directly_after_a_base(story):
 def an_unusable_temporary_directory_is_an_error(story):
     archive = Archive(story)
     write(story.server(**archive.settings).start(), "saved")
-    archive.fails("export", says=["TMPDIR"], TMPDIR=story.directory / "absent")
+    absent = story.directory / "absent"
+    archive.fails("export", says=[f"{absent}: No such file or directory", "set TMPDIR"], TMPDIR=absent)
     expect(archive.keys(TMPDIR=story.directory) == {"key": "saved"})
 
 
