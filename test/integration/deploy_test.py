@@ -233,7 +233,8 @@ def grafanas_board_is_what_its_script_prints(story):
 @test
 def the_guide_has_the_servers_timings_and_settings(story):
     usual = defaults()
-    pages = ("reference/settings", "reference/cluster", "reference/sizing", "operate", "recovery")
+    pages = ("reference/settings", "reference/cluster", "reference/monitoring", "reference/sizing",
+             "operate", "recovery")
     guide = "".join(text(f"docs/{page}.md") for page in pages)
     tick = int(usual["TICK_MS"])
     for name in ("HEARTBEAT", "ELECTION"):
