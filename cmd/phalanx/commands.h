@@ -127,7 +127,8 @@ enum cli_exit cli_run_version(const struct cli_invocation *invocation);
 enum cli_exit cli_run_completion(const struct cli_invocation *invocation);
 enum cli_exit cli_run_help(const struct cli_invocation *invocation);
 
-/* The help of the command or the group that the words name; without words, of the everyday commands. */
+/* The help of the command or the group that the words name; without words, of the everyday
+ * commands. */
 void cli_help_print(const char *const *words, size_t count);
 
 /* The words that `help` takes besides commands, by index from 0; NULL: there are no more. */

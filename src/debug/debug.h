@@ -20,7 +20,8 @@
  * They need DEBUG_KEYS, or a request from debug_submit():
  *
  *     /debug/keys?prefix=P&after=K   up to 64 keys that begin with P, after K, both percent-encoded
- *     /debug/data?view=V&prefix=P    folders, versions, usage, locks and more (docs/reference/http.md)
+ *     /debug/data?view=V&prefix=P    folders, versions, usage, locks and more
+ *                                    (docs/reference/http.md)
  *
  * Once authentication is enabled, they answer 401 or 403 without a name and a password that
  * may read them, as browsers do after asking for both.

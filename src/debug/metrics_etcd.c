@@ -1,5 +1,6 @@
 /* What /metrics says under etcd's names too, so that etcd's dashboards and alerts work. Only what
- * means the same here; docs/reference/metrics.md lists it. The plain numbers are in series/metrics.c. */
+ * means the same here; docs/reference/metrics.md lists it. The plain numbers are in
+ * series/metrics.c. */
 #include "debug/metric.h"
 #include "debug/pages.h"
 

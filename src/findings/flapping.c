@@ -12,7 +12,8 @@
 /* A member has stopped flapping once it has run and stayed connected for this long. */
 #define STEADY_MS ((uint64_t)10 * 60 * 1000)
 
-/* Restarts or absences within the window. A rolling restart causes one, and a key rotation three. */
+/* Restarts or absences within the window. A rolling restart causes one, and a key rotation
+ * three. */
 #define INTERRUPTIONS_MAX 9
 
 /* Within the window. No procedure causes crashes, so fewer of them are tolerated. */

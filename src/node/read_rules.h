@@ -13,7 +13,8 @@
  *
  * Log entries must do the same in every version. So a change that finds no stored rules, or that
  * removes the rule without a prefix, leaves `near` there, which was the default of 2.x. A leader
- * proposes neither: it stores the default first, and sets `quorum` instead of removing that rule. */
+ * proposes neither: it stores the default first, and sets `quorum` instead of removing that
+ * rule. */
 #ifndef PHALANX_READ_RULES_H
 #define PHALANX_READ_RULES_H
 

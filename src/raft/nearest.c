@@ -1,6 +1,7 @@
-/* Which voters get a round that only reads need: the nearest ones that complete a quorum. The others
- * would only add traffic. A voter whose response is late counts as the farthest, so the round goes to
- * the next one at that moment. Heartbeats go to all members, and bring a late voter back.
+/* Which voters get a round that only reads need: the nearest ones that complete a quorum. The
+ * others would only add traffic. A voter whose response is late counts as the farthest, so the
+ * round goes to the next one at that moment. Heartbeats go to all members, and bring a late voter
+ * back.
  *
  * The round trips only choose whom to ask. A wrong one delays a read, and never confirms it. */
 #include "base/deadline.h"

@@ -7,7 +7,8 @@
 #include "phalanx/line/exit.h"
 #include "rpc/client/client.h"
 
-/* Advice for reads, writes, changes of the cluster, requests about users and roles, and reads of an import's source. */
+/* Advice for reads, writes, changes of the cluster, requests about users and roles, and reads of an
+ * import's source. */
 struct cli_advice;
 extern const struct cli_advice cli_read_advice;
 extern const struct cli_advice cli_write_advice;

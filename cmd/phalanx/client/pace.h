@@ -8,7 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Of keys and values: the first transaction has this many bytes, and so has one after a slow one. */
+/* Of keys and values: the first transaction has this many bytes, and so has one after a slow
+ * one. */
 #define CLI_PACE_BYTES_FIRST (256 * KIB)
 
 /* Starts as zeros. */

@@ -1,5 +1,5 @@
-/* Reads the items of a file for `phalanx import`: lines of a key, a tab and a value, or JSON. A file
- * is read twice. The first pass only checks it, so that a refusal changes nothing. */
+/* Reads the items of a file for `phalanx import`: lines of a key, a tab and a value, or JSON. A
+ * file is read twice. The first pass only checks it, so that a refusal changes nothing. */
 #ifndef PHALANX_CLI_ITEMS_H
 #define PHALANX_CLI_ITEMS_H
 

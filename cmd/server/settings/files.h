@@ -21,8 +21,8 @@ MUST_USE enum status settings__read_key_file(struct settings *settings,
 MUST_USE enum status settings__check_files(const struct settings *settings,
                                            char ret_error[SETTINGS_ERROR_BYTES_MAX]);
 
-/* Fails if BACKUP_KEY_FILE exists but holds no key. A missing file is no error: the backup waits for
- * it. */
+/* Fails if BACKUP_KEY_FILE exists but holds no key. A missing file is no error: the backup waits
+ * for it. */
 MUST_USE enum status settings__check_backup_key_file(const struct settings *settings,
                                                      char ret_error[SETTINGS_ERROR_BYTES_MAX]);
 

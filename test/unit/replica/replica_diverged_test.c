@@ -1,4 +1,5 @@
-/* A member that a majority contradicts keeps its data to itself, and still does its part in Raft. */
+/* A member that a majority contradicts keeps its data to itself, and still does its part in
+ * Raft. */
 #include "replica/internal.h"
 #include "support/world_peers.h"
 

@@ -1,4 +1,5 @@
-/* -wait of push and cp: follows the hosts' reports until each has a verdict on the pushed content. */
+/* -wait of push and cp: follows the hosts' reports until each has a verdict on the pushed
+ * content. */
 #ifndef PHALANX_CLI_PUSH_ROLLOUT_H
 #define PHALANX_CLI_PUSH_ROLLOUT_H
 

@@ -10,7 +10,8 @@
 /* Whether `name` is a relative path without an empty, reserved or overlong part, "." or "..". */
 bool mirror_name_is_valid(struct bytes name);
 
-/* Opens the directory that holds `name`, for use with basename(name). It follows no symbolic link. Returns -1 on failure. */
+/* Opens the directory that holds `name`, for use with basename(name). It follows no symbolic link.
+ * Returns -1 on failure. */
 int mirror_parent_open(int root, const char *name);
 
 #endif
