@@ -7,7 +7,7 @@
 #define PAGE_BYTES_MIN (128 * KIB)
 #define PAGE_BYTES_MAX SCAN_BYTES_MAX
 #define PAGE_ITEMS_FIRST ((int64_t)4)
-#define PAGE_ITEMS_MAX ((int64_t)8192)
+#define PAGE_ITEMS_MAX ((size_t)8192)
 
 /* The next keys may have large values, all of which etcd would load and send. So a page has more
  * keys than this only in a long read, where it saves many round trips. */
@@ -76,8 +76,9 @@ static void fit_bounds(struct cli_pager *pager, const struct kv_result *page) {
         bytes += page->items[i].key.len + page->items[i].value.len;
     size_t fitting_count = page->item_count * pager->page_bytes_max / bytes;
     pager->read_count += page->item_count;
+    size_t safe_count = PAGE_ITEMS_USUAL + pager->read_count / READ_ITEMS_PER_MORE;
     size_t count_max =
-        least(PAGE_ITEMS_USUAL + pager->read_count / READ_ITEMS_PER_MORE, (size_t)PAGE_ITEMS_MAX);
+        request->range.is_keys_only ? PAGE_ITEMS_MAX : least(safe_count, PAGE_ITEMS_MAX);
     size_t limit = least(fitting_count, least(2 * page->item_count, count_max));
     request->range.limit = limit > 0 ? (int64_t)limit : 1;
     request->page_bytes = pager->page_bytes_max;

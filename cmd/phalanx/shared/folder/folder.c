@@ -5,9 +5,6 @@
 #include "phalanx/client/pager.h"
 #include "phalanx/output/output.h"
 
-/* Most folders then need one round trip. */
-#define FIRST_PAGE_KEYS 1024
-
 /* ---- Places ---------------------------------------------------------------------------------- */
 
 bool cli_place_init(struct cli_place *place, struct bytes name, bool is_key) {
@@ -49,12 +46,6 @@ static struct bytes name_in(const struct cli_place *place, struct bytes key) {
 
 /* ---- Reading --------------------------------------------------------------------------------- */
 
-static void begin_pages(struct cli_pager *pager, struct cli_caller *caller, const char *command,
-                        const struct kv_span *span, int64_t revision) {
-    cli_pager_init(pager, caller, command, span, revision);
-    pager->request.range.limit = FIRST_PAGE_KEYS;
-}
-
 struct cli_folder_item *cli_folder_add(struct cli_folder *folder, struct bytes name) {
     if (folder->count == folder->capacity)
         folder->items =
@@ -88,8 +79,9 @@ enum cli_exit cli_folder_read(struct cli_folder *folder, struct cli_caller *call
     const struct kv_item *stored = NULL;
     enum cli_exit end;
     folder->count = folder->bytes = 0;
-    begin_pages(&pager, caller, folder->command, &span, revision);
+    cli_pager_init(&pager, caller, folder->command, &span, revision);
     if (folder->is_probe) {
+        pager.request.page_bytes = 0;
         pager.request.range.limit = 1;
         pager.request.range.is_keys_only = true;
     }
@@ -147,7 +139,7 @@ enum cli_exit cli_folder_compare(struct cli_comparison *c, struct cli_caller *ca
     const struct cli_folder *folder = c->folder;
     const struct kv_item *stored = NULL;
     struct cli_pager pager;
-    begin_pages(&pager, caller, folder->command, &span, c->revision);
+    cli_pager_init(&pager, caller, folder->command, &span, c->revision);
     enum cli_exit end = cli_pager_next(&pager, &stored);
     c->revision = pager.request.range.revision;
     c->cluster_id = pager.page.cluster_id;
