@@ -30,7 +30,9 @@ enum status kv__inspect_check(struct kv_inspector *in) {
 
 size_t kv__inspect_limit(const struct kv_inspector *in, size_t default_limit) {
     size_t limit = in->inspection->limit;
-    return limit > 0 ? least(limit, KV_INSPECTION_LIMIT_MAX) : default_limit;
+    size_t limit_max = in->inspection->kind == KV_INSPECT_CHANGES ? KV_INSPECTION_CHANGES_MAX
+                                                                  : KV_INSPECTION_LIMIT_MAX;
+    return limit > 0 ? least(limit, limit_max) : default_limit;
 }
 
 struct kv_author kv__inspect_author_of(struct kv_inspector *in, const struct kv_origin *origin) {

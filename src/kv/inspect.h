@@ -8,6 +8,8 @@
 #include "kv/kv.h"
 
 #define KV_INSPECTION_LIMIT_MAX ((size_t)1000)
+/* Changes have a higher limit, because a whole history is read page by page. */
+#define KV_INSPECTION_CHANGES_MAX ((size_t)10000)
 
 enum kv_inspection_kind {
     KV_INSPECT_USAGE,

@@ -155,7 +155,7 @@ static enum cli_exit find_since(struct log *l, struct cli_caller *caller) {
 }
 
 static enum cli_exit read_page(struct log *l, struct cli_caller *caller) {
-    size_t size = l->count == 0 ? SCREEN_CHANGES : KV_INSPECTION_LIMIT_MAX;
+    size_t size = l->count == 0 ? SCREEN_CHANGES : KV_INSPECTION_CHANGES_MAX;
     l->inspection.limit = l->limit > 0 ? least(l->limit - l->count, size) : size;
     enum cli_exit end = cli_inspect_page(caller, "log", l->flags, &l->inspection, &l->page);
     l->inspection.start = l->page.next;

@@ -67,7 +67,11 @@ const char *rpc__inspection_decode(struct bytes body, struct kv_inspection *insp
     inspection->limit = query.limit;
     bool is_stale = query.consistency == phalanx_v1_CONSISTENCY_STALE;
     rpc__map_require(&m, inspection->prefix.len <= KEY_BYTES_MAX, "prefix: at most 480 bytes");
-    rpc__map_require(&m, inspection->limit <= KV_INSPECTION_LIMIT_MAX, "limit: at most 1000");
+    if (inspection->kind == KV_INSPECT_CHANGES)
+        rpc__map_require(&m, inspection->limit <= KV_INSPECTION_CHANGES_MAX,
+                         "limit: at most 10000");
+    else
+        rpc__map_require(&m, inspection->limit <= KV_INSPECTION_LIMIT_MAX, "limit: at most 1000");
     if (m.problem == NULL)
         *ret_request = kv_inspection_request(inspection, is_stale);
     return rpc__map_finish(&m);
