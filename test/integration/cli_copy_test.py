@@ -68,12 +68,23 @@ def diff_prints_a_unified_diff_of_folders_keys_and_the_past(story):
 
 @test
 def without_the_systems_diff_nothing_is_written_but_json_works(story):
-    sh = start(story, {"a/k": "1", "b/k": "2"})
+    sh = start(story, {"a/k": r"1\n1", "b/k": "2"})
     bare = Operator(story, sh, PATH=str(story.directory))
     for words in ("diff", "a", "b"), ("cp", "a", "b", "-diff"):
         expect(bare.fails(ERROR, *words, says=["cannot run `diff`", "diffutils"]) == b"")
     expect(bare.json("cp", "a", "b", "-diff")["changes"] ==
-           [{"action": "update", "key": "b/k", "old_value": "2", "value": "1"}])
+           [{"action": "update", "key": "b/k", "old_value": "2", "value": "1\n1"}])
+
+
+@test
+def values_of_one_line_are_compared_without_a_process(story):
+    sh = start(story, {"a/gone": "x", "a/k": r"1\t\\\x1b", "b/k": "2",
+                       "a/line": r"1\n", "b/line": r"2\n", "b/new": "y"})
+    expect(Operator(story, sh, PATH=str(story.directory)).ok("diff", "a", "b").decode() == (
+        "--- a/gone\n+++ /dev/null\n@@ -1 +0,0 @@\n-x\n"
+        "--- a/k\n+++ b/k\n@@ -1 +1 @@\n-1\t\\\\x1b\n+2\n"
+        "--- a/line\n+++ b/line\n@@ -1 +1 @@\n-1\n+2\n"
+        "--- /dev/null\n+++ b/new\n@@ -0,0 +1 @@\n+y\n"))
 
 
 @test

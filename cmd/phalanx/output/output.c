@@ -142,6 +142,16 @@ void cli_print_escaped(FILE *out, struct bytes bytes) {
     print_with_escapes(out, bytes, plain_length);
 }
 
+static size_t text_length(struct bytes bytes) {
+    size_t at = plain_length(bytes);
+    bool is_kept = at < bytes.len && memchr("\n\t\\", bytes.data[at], 3) != NULL;
+    return at + is_kept;
+}
+
+void cli_print_text(FILE *out, struct bytes text) {
+    print_with_escapes(out, text, text_length);
+}
+
 void cli_print_shell_word(FILE *out, struct bytes word) {
     bool is_plain = word.len > 0;
     for (size_t i = 0; i < word.len; i++)

@@ -45,6 +45,8 @@ bool cli_is_printable(struct bytes bytes);
 
 /* Raw bytes on one line: what is not printable, and the backslash, as \n, \t, \\ or \xHH. */
 void cli_print_escaped(FILE *out, struct bytes bytes);
+/* The same for several lines: newlines, tabs and backslashes are printed as they are. */
+void cli_print_text(FILE *out, struct bytes text);
 /* Prints a space and a word, quoted for a shell if needed. */
 void cli_print_shell_word(FILE *out, struct bytes word);
 

@@ -56,18 +56,26 @@ static void print_header(const char *mark, const struct cli_diff_side *side) {
     putchar('\n');
 }
 
-/* Tabs and backslashes stay, so that the diff of a text file reads as usual. */
 static void print_hunks(struct bytes output) {
-    for (size_t at = 0, line = 0; at < output.len;) {
-        const struct bytes rest = bytes_of(output.data + at, output.len - at);
-        size_t len = rest.data[0] == '\n' || rest.data[0] == '\t' ? 1 : cli_printable_length(rest);
-        if (line >= 2 && len > 0)
-            (void)fwrite(rest.data, 1, len, stdout);
-        else if (line >= 2)
-            printf("\\x%02x", rest.data[0]);
-        line += rest.data[0] == '\n';
-        at += len > 0 ? len : 1;
-    }
+    size_t at = 0;
+    for (size_t header_count = 0; at < output.len && header_count < 2; at++)
+        header_count += output.data[at] == '\n';
+    cli_print_text(stdout, bytes_of(output.data + at, output.len - at));
+}
+
+static bool is_line_or_empty(struct bytes text) {
+    return text.len == 0 || memchr(text.data, '\n', text.len) == text.data + text.len - 1;
+}
+
+/* Each side is one line, or empty. */
+static void print_line_hunk(struct bytes before, struct bytes after) {
+    if (bytes_equal(before, after))
+        return;
+    printf("@@ -%s +%s @@\n", before.len > 0 ? "1" : "0,0", after.len > 0 ? "1" : "0,0");
+    (void)fputs(before.len > 0 ? "-" : "", stdout);
+    cli_print_text(stdout, before);
+    (void)fputs(after.len > 0 ? "+" : "", stdout);
+    cli_print_text(stdout, after);
 }
 
 bool cli_diff_print(const char *command, const struct cli_diff_side *before,
@@ -81,14 +89,19 @@ bool cli_diff_print(const char *command, const struct cli_diff_side *before,
         old_text = with_newline(old_text, &arena);
         new_text = with_newline(new_text, &arena);
     }
-    bool has_run = run_diff(command, old_text, new_text, &arena, &output);
-    if (has_run) {
+    /* Most settings are one line, and a process for each would take most of the time. */
+    bool is_short = is_line_or_empty(old_text) && is_line_or_empty(new_text);
+    bool is_compared = is_short || run_diff(command, old_text, new_text, &arena, &output);
+    if (is_compared) {
         print_header("--- ", before);
         print_header("+++ ", after);
-        print_hunks(output);
+        if (is_short)
+            print_line_hunk(old_text, new_text);
+        else
+            print_hunks(output);
     }
     arena_close(&arena);
-    return has_run;
+    return is_compared;
 }
 
 void cli_diff_json(struct json *json, const struct cli_diff_side *before,
