@@ -5,7 +5,7 @@ from support import expect, main, test
 from support.bulk import MIB
 from support.metered_link import MeteredLink
 from support.relay import Relay
-from support.shell import Shell
+from support.shell import OK, Shell
 
 
 def mixed_lines(large_count):
@@ -60,6 +60,54 @@ def a_server_that_counts_keys_is_asked_for_few_after_small_values(story):
     link = link_to(story, Relay(story, server.address, None).address)
     Shell(link.address).ok("export")
     expect(13 < link.calls < 20, link.calls)
+    link.reset()
+    Shell(link.address).ok("scan", "-keys-only")
+    expect(link.calls <= 11, link.calls, "calls, although no value is sent")
+
+
+@test
+def a_folder_of_large_values_is_read_in_pages_at_a_server_that_counts_keys(story):
+    """The relay refuses responses of over 4 MiB."""
+    server = story.server().start()
+    Shell(server.address).ok("import", stdin=mixed_lines(30))
+    sh = Shell(Relay(story, server.address, None).address)
+    expect(len(sh.json("diff", "m/b", "none")["changes"]) == len(sh.json("diff", "none", "m/b")["changes"]) == 30)
+
+
+@test
+def long_lists_take_few_round_trips(story):
+    server = story.server().start()
+    keys = [b"k/%05d" % number for number in range(20_000)]
+    Shell(server.address).ok("import", stdin=b"".join(key + b"\tv\n" for key in keys))
+    link = link_to(story, server.address)
+    for words, calls_max in (("ls", "k", "-R"), 3), (("ls", "k", "-l"), 6), (("log", "k"), 3):
+        link.reset()
+        expect(sorted(line.split()[-1] for line in Shell(link.address).ok(*words).splitlines()) == keys, words)
+        expect(link.calls <= calls_max, words, link.calls)
+
+
+@test
+def the_mixed_store_is_copied_over_a_slow_link(story):
+    """The large values take 3.2 s on this link, so no command can move them in one request."""
+    source, lines = story.server().start(), mixed_lines(40)
+    folder = story.directory / "mirrored"
+
+    def distant(address, *words, stdin=b""):
+        link = link_to(story, address, round_trip_ms=20, mbit=20)
+        status, out, err = Shell(link.address)(*words, "-timeout", "3s", stdin=stdin)
+        expect(status == OK, words, err)
+        return out
+
+    distant(source.address, "import", stdin=lines)
+    expect(distant(source.address, "export") == lines)
+    distant(source.address, "mirror", "m", str(folder), "-once")
+    expect((folder / "b/0039").read_bytes() == b"L" * 200_000)
+    (folder / "b/0039").write_bytes(b"changed")
+    target = story.server().start()
+    distant(target.address, "import", "-source", source.address)
+    expect(Shell(target.address).ok("export") == lines)
+    distant(target.address, "push", str(folder), "m")
+    expect(Shell(target.address).ok("export") == mixed_lines(39) + b"m/b/0039\tchanged\n")
 
 
 @test
