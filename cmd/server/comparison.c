@@ -2,6 +2,7 @@
  * No member stops because of that result, so a false alarm cannot cost the quorum. A diverged
  * member only keeps its data to itself: see replica_set_diverged(). */
 #include "server/internal.h"
+#include "server/verdict.h"
 
 static struct health_states states_of(const struct server *s, const struct node_report *report) {
     struct health_states states = {.count = report->member_count, .quorum = report->quorum};
@@ -38,12 +39,22 @@ static void end_mismatch(struct server *s) {
         backup_uploader_renew_base(s->backup);
 }
 
+void server__recall_verdict(struct server *s) {
+    raft_index index = verdict_load(s->settings->data_dir, s->summary.identity.id);
+    s->compared_pairs.own_diverged_index = index;
+    replica_set_diverged(s->replica, index != 0);
+}
+
 void server__compare_states(struct server *s, const struct node_report *report) {
     if (!s->replica)
         return;
     peers_tell_hashes(s->peers, replica_hashes(s->replica));
     const struct health_states states = states_of(s, report);
+    raft_index known_index = s->compared_pairs.own_diverged_index;
     const struct node_comparison comparison = health_compare(&s->compared_pairs, &states);
+    raft_index diverged_index = s->compared_pairs.own_diverged_index;
+    if (diverged_index != known_index)
+        verdict_save(s->settings->data_dir, s->summary.identity.id, diverged_index);
     replica_set_diverged(s->replica, comparison.is_diverged);
     const struct node_difference *difference = first_difference(&comparison);
     if (difference && !first_difference(&s->comparison))

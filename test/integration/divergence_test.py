@@ -143,6 +143,27 @@ def a_diverged_follower_serves_none_of_its_data_and_keeps_its_vote(story):
 
 
 @test
+def a_diverged_member_remembers_that_until_it_is_repaired(story):
+    cluster = story.cluster(3, **STEADY).start()
+    odd = cluster.others(cluster.leader())[0]
+    garble_put(story, cluster, {odd: WRONG_VALUE})
+    expect_reported(story, cluster, odd)
+    odd.kill()
+    cluster.isolate(odd)
+    wait_until(odd.launch().is_serving, 60, "that it listens")
+    wait_until(lambda: odd.metric("phalanx_state_diverged") == 1, 60, "the verdict, without any peer")
+    cluster.heal()
+    odd.terminate()
+    wait_until(odd.launch().is_serving, 60, "that it listens")
+    expect(insist(lambda: odd.client().get("config")).value == VALUE.encode())
+
+    odd.terminate()
+    odd.start("--rejoin", seconds=60)
+    expect_compared(cluster)
+    expect('msg="state hash mismatch' not in odd.log() and not (odd.data_dir / "diverged").exists(), odd.log())
+
+
+@test
 def an_idle_follower_is_named_everywhere_and_repaired(story):
     cluster = story.cluster(3, **STEADY).start()
     odd = cluster.others(cluster.leader())[0]
