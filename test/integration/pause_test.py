@@ -43,7 +43,8 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
 """
 
 LINEARIZABLE = ('KV/Range key:"key"', 'KV/Range key:"a" range_end:"z"', 'KV/Txn success{request_range{key:"key"}}',
-                "Lease/LeaseKeepAlive ID:7", "Lease/LeaseTimeToLive ID:7", "Lease/LeaseLeases")
+                "Lease/LeaseKeepAlive ID:7", "Lease/LeaseTimeToLive ID:7", "Lease/LeaseLeases",
+                'KV/Txn compare{key:"key" target:VALUE value:"old"}', "Cluster/MemberList linearizable:true")
 
 
 def set_rule(story, cluster, *words):
@@ -128,6 +129,8 @@ def expect_no_old_response(story, *rule):
     answered = [name for name, outcome in outcomes.items() if not isinstance(outcome.exception(), CallFailed)]
     expect(not answered, "the deposed leader responded to", answered)
     expect(client.get("key", stale=True).value == b"old")  # it does run, and knows no better
+    expect("members" in ask(client, "Cluster/MemberList"))
+    expect('"old"' in ask(client, 'KV/Txn success{request_range{key:"key" serializable:true}}'))
 
 
 @test

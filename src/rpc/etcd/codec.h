@@ -57,6 +57,9 @@ extern const struct rpc__error rpc__etcd_malformed;
 struct rpc__error rpc__etcd_decode_change(const struct rpc__method *method, struct bytes body,
                                           struct rpc_change *ret_change);
 
+/* Of a MemberListRequest. */
+bool rpc__etcd_is_linearizable_list(struct bytes body);
+
 /* `body` is the request's message: a change of a member that there is not is an error. */
 struct rpc__error rpc__etcd_encode_members(const struct rpc__method *method, struct bytes body,
                                            const struct rpc__etcd_member *member,

@@ -194,7 +194,7 @@ static grpc_slice encode_added(const struct rpc__etcd_member *member,
     return rpc__map_encode(&m);
 }
 
-static bool is_linearizable(struct bytes body) {
+bool rpc__etcd_is_linearizable_list(struct bytes body) {
     upb_Arena *arena = upb_Arena_New();
     const etcdserverpb_MemberListRequest *from = PARSE(MemberListRequest, body, arena);
     bool is_so = from != NULL && etcdserverpb_MemberListRequest_linearizable(from);
@@ -211,7 +211,7 @@ struct rpc__error rpc__etcd_encode_members(const struct rpc__method *method, str
                                            const struct rpc__etcd_member *member,
                                            const struct rpc_members *members,
                                            grpc_slice *ret_body) {
-    if (members->count == 0 || (members->is_stale && is_linearizable(body)))
+    if (members->count == 0 || (members->is_stale && rpc__etcd_is_linearizable_list(body)))
         return rpc__etcd_error_of(method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE, NULL);
     struct rpc_members sorted = *members;
     qsort(sorted.members, sorted.count, sizeof sorted.members[0], compare_ids);

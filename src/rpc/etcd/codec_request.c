@@ -129,8 +129,10 @@ struct rpc__error rpc__etcd_decode_txn(struct rpc__decoding *d) {
     struct kv_txn txn = etcd_txn_of(from, d->arena);
     const etcdserverpb_RequestOp *const *success = etcdserverpb_TxnRequest_success(from, NULL);
     const etcdserverpb_RequestOp *const *failure = etcdserverpb_TxnRequest_failure(from, NULL);
-    d->request->is_stale =
-        is_serializable(success, txn.success_count) && is_serializable(failure, txn.failure_count);
+    /* Unlike in etcd, compares alone are linearizable: the client has not asked for less. */
+    d->request->is_stale = txn.success_count + txn.failure_count > 0 &&
+                           is_serializable(success, txn.success_count) &&
+                           is_serializable(failure, txn.failure_count);
     return rpc__etcd_take_txn(d, &txn);
 }
 

@@ -1,6 +1,9 @@
 #include "rpc/etcd/service.h"
 
+#include "rpc/etcd/codec.h"
 #include "rpc/etcd/range_wire.h"
+#include "rpc/server/permit.h"
+#include "rpc/server/send.h"
 
 #include <stdlib.h>
 
@@ -11,6 +14,23 @@
 #define AUTH_CHANGE(kind, ...) \
     CODEC(.operation = KV_AUTH_CHANGE, .change = (kind), .encode = rpc__etcd_encode_names, \
           __VA_ARGS__)
+
+static void list_if_confirmed(void *call, const struct rpc__answer *answer) {
+    if (answer->code == GRPC_STATUS_OK)
+        rpc__members_on_call(call);
+    else
+        rpc__call_refuse(call, answer->code, answer->detail);
+}
+
+/* The leader lists the members, and may have been deposed without knowing it. So a quorum confirms
+ * it first. Without a leader, a linearizable list is refused anyway. */
+static void list_members(struct rpc_call *call) {
+    if (rpc__etcd_is_linearizable_list(rpc__call_body(call)) &&
+        !rpc__is_leaderless(call->queue->server))
+        rpc__catch_up(call->queue, call->route->service, call->deadline, list_if_confirmed, call);
+    else
+        rpc__members_on_call(call);
+}
 
 static const struct rpc__method methods[] = {
     {"/etcdserverpb.KV/Range", RPC__UNARY, RPC__BY_REQUEST, RPC__LARGE, .on_call = rpc__kv_on_call,
@@ -56,7 +76,7 @@ static const struct rpc__method methods[] = {
      .codec = CODEC(.decode = rpc__etcd_decode_leases, .encode = rpc__etcd_encode_leases),
      .appender = &rpc__etcd_list_appender},
     {"/etcdserverpb.Cluster/MemberList", RPC__UNARY, RPC__FOR_USERS, RPC__SMALL,
-     .on_call = rpc__members_on_call, .flags = RPC__FORWARDED_AS_CALL | RPC__LISTS_MEMBERS},
+     .on_call = list_members, .flags = RPC__FORWARDED_AS_CALL | RPC__LISTS_MEMBERS},
     {"/etcdserverpb.Cluster/MemberAdd", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,
      .on_call = rpc__change_on_call,
      .flags = RPC__FORWARDED_AS_CALL | RPC__LISTS_MEMBERS | RPC__AUDITED,
