@@ -328,6 +328,7 @@ static void a_slow_reader_holds_only_its_own_link(void **state) {
     struct rpc_dial *second = peer_dial(&a, c.address);
     struct peer_link *to_c = peer_link(&a, 1);
     struct peer_link *at_c = peer_link(&c, 0);
+    PEER_WAIT(&c, at_c->hello_count == 1); /* an entry before the hello would end the link */
     (void)fill(at_a->link);
     for (uint64_t i = 1; i <= 200; i++) {
         assert_int_equal(send_append(to_c->link, i, sizeof payload), STATUS_OK);
