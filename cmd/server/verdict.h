@@ -1,6 +1,6 @@
-/* The file `diverged` in the data directory exists while a majority contradicts this member. Without
- * it, a restarted member would serve its wrong data until the next comparison. It names the member,
- * so it does not apply after a rejoin or a restore, which create a new identity. */
+/* The file `diverged` in the data directory exists while a majority contradicts this member.
+ * Without it, a restarted member would serve its wrong data until the next comparison. It names
+ * the member, so it does not apply after a rejoin or a restore, which create a new identity. */
 #ifndef PHALANX_SERVER_VERDICT_H
 #define PHALANX_SERVER_VERDICT_H
 
