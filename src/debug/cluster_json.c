@@ -191,6 +191,7 @@ static void put_member(struct json *j, const struct survey_member *asked,
     if (asked->testimony) {
         json_bool(j, "is_cut", asked->testimony->is_cut);
         put_down_times(j, asked->testimony, range);
+        json_bool(j, "is_load_withheld", asked->is_load_withheld);
         debug__put_load(j, &asked->testimony->load);
     } else {
         json_text(j, "problem", asked->problem);

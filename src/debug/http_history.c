@@ -141,14 +141,20 @@ void debug__http_send_history(struct http_exchange *exchange, struct recorder *r
 
 /* ---- The cluster --------------------------------------------------------------------------- */
 
-/* What this node hides of its own load, it hides of the others' too. */
+/* What this node hides of its own load, it hides of the others' too. The debug port, which has no
+ * viewer, also hides what a member's own port would refuse. */
 static void restrict_loads(struct survey_result *result, const struct node_viewer *viewer,
                            bool hides_prefixes) {
     for (size_t i = 0; i < result->count; i++) {
         struct testimony *testimony = result->members[i].testimony;
-        if (testimony && hides_prefixes)
+        if (!testimony)
+            continue;
+        result->members[i].is_load_withheld = !viewer && !testimony->has_pages;
+        if (result->members[i].is_load_withheld)
+            testimony->load = (struct node_load){0};
+        if (hides_prefixes)
             testimony->load.read_count = testimony->load.write_count = 0;
-        if (testimony && viewer && viewer->is_limited)
+        if (viewer && viewer->is_limited)
             testimony->load.client_count = 0;
     }
 }

@@ -12,6 +12,7 @@ struct survey_member {
     const struct node_member *member; /* in the caller's report */
     struct testimony *testimony;      /* NULL: it could not be asked */
     const char *problem;              /* constant; why not */
+    bool is_load_withheld;            /* from this viewer; the caller sets it */
 };
 
 struct survey_result {

@@ -18,6 +18,7 @@ struct testimony {
     struct incidents_fact facts[TESTIMONY_FACTS_MAX];
     bool is_cut; /* older facts or changes of the requested time are omitted */
     struct node_load load;
+    bool has_pages; /* false: the member's debug port does not show `load`, so no other may */
     /* After decoding, the names of methods in `load` point here. */
     char methods[NODE_METHODS_MAX + NODE_FAILURES_MAX][TESTIMONY_METHOD_BYTES_MAX];
 };

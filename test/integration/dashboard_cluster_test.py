@@ -207,5 +207,31 @@ def only_root_sees_the_clients_and_nobody_the_key_names_of_other_members(story):
         expect(("127.0.0.1" in text) == sees_clients and "secret" not in text, text)
 
 
+@test
+def the_debug_port_hides_the_clients_of_members_whose_pages_are_off(story):
+    find_browser()
+    cluster = story.cluster(4)
+    shown, also_shown, pages_off, port_off = cluster
+    pages_off.settings["DEBUG_PAGES"] = "off"
+    port_off.settings["DEBUG_ADDR"] = "off"
+    cluster.launch().wait_until_all_follow()
+    browser = Browser(story)
+
+    def wait_for_clients_of(nodes):
+        names = sorted(node.name for node in nodes)
+        browser.wait("fetch('debug/cluster').then((response) => response.json()).then(({ clients, members }) => "
+                     "members.every(({ load }) => load) && "
+                     f"clients[0]?.members.map(({{ id }}) => id).sort().join() === {','.join(names)!r})",
+                     f"the clients of {names}")
+    browser.open(Background(story, shown.address, "dashboard").wait_for("\n").output().split()[0])
+    wait_for_clients_of(cluster)
+    show(browser, shown)
+    wait_for_clients_of([shown, also_shown])
+    for node in (pages_off, port_off):
+        wait_for_text(browser, "#load-node", f"{node.name} has its pages turned off")
+        (member,) = (one for one in fetch(shown)["members"] if one["id"] == node.name)
+        expect("127.0.0.1" not in json.dumps(member), member)
+
+
 if __name__ == "__main__":
     main()

@@ -91,7 +91,9 @@ function pastLoad({ load, node: { id } }) {
 
 function scopeText(status, cluster) {
   if (!cluster) return `on ${status.node.id} only: the history has no other members' clients`;
-  const gaps = gapsOf(cluster, 'clients');
+  const withheld = cluster.members.filter((member) => member.is_load_withheld)
+    .map(({ id }) => `${id} has its pages turned off, so only "phalanx dashboard" shows its clients.`);
+  const gaps = [...gapsOf(cluster, 'clients'), ...withheld];
   if (gaps.length > 0) return gaps.join(' ');
   return cluster.members.length > 1 ? "on all members; the leader's calls include those that the others forward" : '';
 }
