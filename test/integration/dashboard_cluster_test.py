@@ -25,9 +25,12 @@ def start(story, **settings):
     find_browser()
     cluster = story.cluster(3, TICK_MS=100, ELECTION=20, **settings).start()
     leader = cluster.wait_until_all_follow()
+    return cluster, leader, *cluster.others(leader)
+
+
+def wait_until_recorded(cluster):
     for node in cluster:
         wait_until(lambda node=node: len(fetch(node, "history")["at_ms"]) >= 3, 60, "that it has saved its state")
-    return cluster, leader, *cluster.others(leader)
 
 
 def fetch(node, page="cluster"):
@@ -92,6 +95,7 @@ def absence_of(incident, node):
 def every_page_tells_one_outage_although_its_survivor_restarted(story):
     cluster, leader, follower, survivor = start(story)
     browser = Browser(story)
+    wait_until_recorded(cluster)
     follower.kill()
     follower_lost_ms = now_ms()
     wait_for_finding(survivor, "PhalanxVoterAway", 15, follower.name)
@@ -130,13 +134,16 @@ def every_page_tells_one_outage_although_its_survivor_restarted(story):
 @test
 def every_page_tells_two_failures_apart(story):
     cluster, leader, first, second = start(story)
+    wait_until_recorded(cluster)
+    pause_until_ms = 0
     for node in (first, second):
+        wait_until(lambda until_ms=pause_until_ms: now_ms() > until_ms, 30, "a pause between the failures")
         node.kill()
         wait_for_finding(leader, "PhalanxNoFailureLeft", 13)
         node.launch()
         cluster.wait_until_all_follow()
         (*_, end_ms) = sorted(fact["until_ms"] for incident in settled_incidents(cluster) for fact in incident["facts"])
-        wait_until(lambda end_ms=end_ms: now_ms() > end_ms + 5000 + SLACK_MS, 30, "a pause between the failures")
+        pause_until_ms = end_ms + 5000 + SLACK_MS
     rows = rows_of_all_pages(Browser(story), cluster, 2)
     for (text, _, note), node, other in zip(rows, (second, first), (first, second), strict=True):
         expect(f": {node.name} was unreachable" in text and f" {node.name} was not running" in note, rows)
@@ -146,6 +153,7 @@ def every_page_tells_two_failures_apart(story):
 @test
 def a_partitioned_member_makes_no_outage_of_the_cluster(story):
     cluster, _, isolated, _ = start(story)
+    wait_until_recorded(cluster)
     cluster.isolate(isolated)
     wait_for_finding(isolated, "PhalanxNoLeader", 13)
     cluster.heal()
