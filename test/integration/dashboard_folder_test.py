@@ -192,5 +192,24 @@ def locks_follow_in_a_large_store_or_are_marked_as_old(story):
     tab.expect_quiet()
 
 
+@test
+def a_push_of_many_keys_is_rolled_back_from_the_first_page(story):
+    server, tab = open_alone(story)
+    sh, folder, exports = Shell(server.address), story.directory / "files", []
+    folder.mkdir()
+    for text in ("good", "bad"):
+        for number in range(40):
+            (folder / f"{number}.conf").write_text(text)
+        sh.ok("push", str(folder), "app/")
+        exports.append(sh.ok("export", "app/"))
+    tab.select_folder("app/")
+    tab.click("Roll back to before this…")
+    tab.see("#rollback-summary", "40 keys")
+    tab.expect_to_fit()
+    tab.click("Roll back")
+    tab.see("#revisions li:first-child ins", "good")
+    expect(sh.ok("export", "app/") == exports[0] != exports[1])
+
+
 if __name__ == "__main__":
     main()

@@ -27,17 +27,22 @@ function createChange(change) {
   return createKeyChange(change, action, diff);
 }
 
+function createButton(text, act) {
+  const button = element('button', { type: 'button', class: 'for-editing for-writing' }, text);
+  button.addEventListener('click', act);
+  return button;
+}
+
 function createRevision(changes, rollBack) {
   const [first] = changes;
-  const button = element('button', { type: 'button', class: 'for-editing for-writing' }, 'Roll back to here\u2026');
-  button.addEventListener('click', rollBack);
   const head = element(
     'p',
     {},
     element('b', {}, `revision ${first.revision}`),
     element('time', {}, iso(first.at_ms) || 'time unknown'),
     element('span', {}, clientOf(first)),
-    button,
+    createButton('Roll back to here\u2026', () => rollBack(first.revision)),
+    createButton('Roll back to before this\u2026', () => rollBack(first.revision - 1)),
   );
   return element('li', {}, head, ...changes.map(createChange));
 }
@@ -67,13 +72,19 @@ export function createRevisions(rollBack) {
     url: ({ hex, start }) => `debug/data?view=changes&prefix=${percentEncoded(hex)}&start=${percentEncoded(start)}`,
     show(body, { hex, start }) {
       const groups = groupedByRevision(body.changes);
+      const isFolder = hex.endsWith('2f'); // the whole store is none
       keep(
         byId('revisions-list'),
         groups,
         ([first, ...others]) => `${hex} ${first.revision} ${first.key_hex} ${others.length}`,
-        (changes) => createRevision(changes, () => rollBack(hex, changes[0].revision)),
-        // The newest revision is the folder's present, and the whole store is no folder.
-        (item, changes) => { item.querySelector('button').hidden = (changes === groups[0] && !start) || !hex.endsWith('2f'); },
+        (changes) => createRevision(changes, (revision) => rollBack(hex, revision)),
+        (item, changes) => {
+          const [toHere, toBefore] = item.firstChild.querySelectorAll('button');
+          // The newest revision is the folder's present.
+          toHere.hidden = !isFolder || (changes === groups[0] && !start);
+          // After a push of many keys, the revision before it is many pages away.
+          toBefore.hidden = !isFolder || changes !== groups.at(-1) || !body.more;
+        },
       );
       const older = `${folderLink(hex)}${hex ? '&' : '?'}start=${body.next_hex}`;
       setAttributes(byId('revisions-older'), { hidden: !body.more, href: body.more && older });
