@@ -61,6 +61,7 @@ def a_majority_starts_and_a_partitioned_member_waits_for_it(story):
     cluster.launch()
     b.wait_until_ready().put("key", "newer")
     a.wait_for_log("has 1 of the 2 nodes .* b has to start first")
+    c.wait_until_ready()  # it restarts if its bump is the lower one
     expect(a.status().cluster_id == 0 and b.status().cluster_id == c.status().cluster_id)
     a.kill()
     a.launch()
