@@ -28,6 +28,13 @@ from systemd_page import (
 )
 
 APPLICATION = "Give an application access"
+# The cluster begins on the previous release, which lacks `invite`. systemd_test.py runs today's recipe.
+ACCESS_IN_THE_PREVIOUS_RELEASE = """phalanx user add shop -no-password
+phalanx role add shop
+phalanx role grant shop readwrite shop/ -prefix
+phalanx user grant shop shop
+phalanx cert shop -dir /etc/shop
+"""
 WRITE_FOREVER = """for ((number = 1; ; number++)); do
     echo "shop/log/$number $(phalanx put shop/log/$number '' -timeout 2m 2>&1 | tail -1)"
     sleep 0.2
@@ -104,7 +111,7 @@ def install(life):
     write_settings(life.hosts, life.bucket)
     start(life.hosts)
     expect("no problems found" in life.first.run(printed(INSTALL, 3)))
-    life.first.run(printed(APPLICATION) + "useradd shop; " + printed(APPLICATION, 1))
+    life.first.run(ACCESS_IN_THE_PREVIOUS_RELEASE + "useradd shop; " + printed(APPLICATION, 1))
     said = life.first.run("runuser -u shop -- bash -e", printed(APPLICATION, 2) + "! phalanx put color any 2>&1")
     expect(said.startswith("revision ") and "PERMISSION_DENIED" in said, said)
     life.writer = Writer(life.first)
