@@ -139,8 +139,8 @@ static enum status list_window(struct walk *walk, int64_t first, int64_t last) {
     return status;
 }
 
-/* A raised revision can leave billions of revisions without any version. Moves `*last` back over such a hole,
- * to within one window of its beginning, but not before `oldest`. */
+/* A raised revision can leave billions of revisions without any version. Moves `*last` back over
+ * such a hole, to within one window of its beginning, but not before `oldest`. */
 static enum status skip_hole(struct walk *walk, int64_t oldest, int64_t *last) {
     for (int64_t stride = (*last - oldest) / 2; stride >= WINDOW_MAX; stride /= 2) {
         struct kv_version version;

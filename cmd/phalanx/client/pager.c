@@ -3,7 +3,8 @@
 #include <stdlib.h>
 
 /* A page is bounded twice. Phalanx ends it after `page_bytes`. etcd can only count keys, so `limit`
- * follows from the size of the keys before. Both bounds start low, so the first page never shrinks. */
+ * follows from the size of the keys before. Both bounds start low, so the first page never
+ * shrinks. */
 #define PAGE_BYTES_MIN (128 * KIB)
 #define PAGE_BYTES_MAX SCAN_BYTES_MAX
 #define PAGE_ITEMS_FIRST ((int64_t)4)

@@ -1,5 +1,6 @@
 /* Prints how a value differs from another, as a unified diff. The system's `diff` compares values
- * of several lines. No value reaches a disk. Values can be passwords, so call this only for `diff` and -diff. */
+ * of several lines. No value reaches a disk. Values can be passwords, so call this only for `diff`
+ * and -diff. */
 #ifndef PHALANX_CLI_DIFF_H
 #define PHALANX_CLI_DIFF_H
 
