@@ -25,14 +25,24 @@ static bool write_file(const char *path, raft_id member, raft_index index) {
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
         return false;
-    bool is_written = write(fd, data, sizeof data) == sizeof data;
+    bool is_written = write(fd, data, sizeof data) == sizeof data && fsync(fd) == 0;
     return close(fd) == 0 && is_written;
+}
+
+static bool sync_directory(const char *path) {
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool is_synced = fsync(fd) == 0 || errno == EINVAL;
+    return close(fd) == 0 && is_synced;
 }
 
 void verdict_save(const char *data_dir, raft_id member, raft_index index) {
     char path[PATH_MAX];
     path_of(data_dir, path);
-    if (index != 0 ? !write_file(path, member, index) : unlink(path) != 0 && errno != ENOENT)
+    bool is_changed =
+        index != 0 ? write_file(path, member, index) : unlink(path) == 0 || errno == ENOENT;
+    if (!is_changed || !sync_directory(data_dir))
         log_warn("cannot change the file diverged in the data directory",
                  log_errno("error", errno));
 }

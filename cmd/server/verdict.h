@@ -9,7 +9,7 @@
 /* The index at which this member was found to differ; 0: it was not. Removes any other verdict. */
 raft_index verdict_load(const char *data_dir, raft_id member);
 
-/* An `index` of 0 removes the verdict. A failure is only logged. */
+/* An `index` of 0 removes the verdict. It waits for the disk, and only logs a failure. */
 void verdict_save(const char *data_dir, raft_id member, raft_index index);
 
 #endif

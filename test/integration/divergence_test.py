@@ -164,6 +164,23 @@ def a_diverged_member_remembers_that_until_it_is_repaired(story):
 
 
 @test
+def a_diverged_member_remembers_that_after_a_power_cut(story):
+    disk, cluster = story.disk(megabytes=2048), story.cluster(3, **STEADY)
+    for node in cluster:
+        node.data_dir = disk.path / node.name
+    odd, other = cluster.start().others(cluster.leader())
+    garble_put(story, cluster, {odd: WRONG_VALUE})
+    wait_until(lambda: odd.metric("phalanx_state_diverged") == 1, 60, "the verdict")
+    disk.cut_power(*cluster)
+    for node in cluster:
+        node.kill()
+    disk.restore_power()
+    wait_until(odd.launch().is_serving, 60, "that it listens")
+    wait_until(lambda: odd.metric("phalanx_state_diverged") == 1, 60, "the verdict, without any peer")
+    expect(not (other.data_dir / "diverged").exists())
+
+
+@test
 def an_idle_follower_is_named_everywhere_and_repaired(story):
     cluster = story.cluster(3, **STEADY).start()
     odd = cluster.others(cluster.leader())[0]
