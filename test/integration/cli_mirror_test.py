@@ -243,5 +243,20 @@ def many_new_files_are_whole_after_a_power_cut(story):
     expect(files_in(disk.path / "out").items() <= FILLER.items(), files_in(disk.path / "out"))
 
 
+@test
+def many_deleted_files_stay_away_after_a_power_cut(story):
+    sh, disk = Shell(story.server().start().address), story.disk(16)
+    mirror = "mirror", "c/", str(disk.path / "out"), "-once", "-timeout", "60s"
+    write(sh, "put c/kept x", *(f"put c/{name} x" for name in FILLER))
+    sh.ok(*mirror)
+    sh.ok("delete", "c/filler/", "-prefix")
+    expect(sh(*mirror, "-check", "false")[0] == ERROR)
+    for files, flags in (FILLER | {"kept": "x"}, ("-check", "true")), ({"kept": "x"}, ()):
+        disk.cut_power()
+        disk.restore_power()
+        expect(files_in(disk.path / "out") == files, files_in(disk.path / "out"))
+        sh.ok(*mirror, *flags)
+
+
 if __name__ == "__main__":
     main()

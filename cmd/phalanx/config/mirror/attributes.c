@@ -111,7 +111,7 @@ static bool is_empty(int root, const char *name) {
     return directory != NULL && closedir(directory) == 0 && count <= 2;
 }
 
-bool mirror_directory_remove(int root, int state, const char *name) {
+bool mirror_directory_remove(int root, int state, const char *name, bool syncs) {
     return is_empty(root, name) && mirror_attributes_save(root, state, name, true) &&
-           mirror_remove(root, name, AT_REMOVEDIR);
+           mirror_remove(root, name, AT_REMOVEDIR, syncs);
 }

@@ -15,7 +15,7 @@ bool mirror_attributes_restore(int state, int parent, const char *name, const ch
 /* As mirror_parent_open(), but first creates missing directories, with their saved attributes. */
 int mirror_parent_create(int root, int state, const char *name);
 
-/* As rmdir(), but first saves the attributes. */
-bool mirror_directory_remove(int root, int state, const char *name);
+/* As mirror_remove() for an empty directory, but first saves the attributes. */
+bool mirror_directory_remove(int root, int state, const char *name, bool syncs);
 
 #endif

@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
-bool mirror_remove(int root, const char *name, int flags) {
+bool mirror_remove(int root, const char *name, int flags, bool syncs) {
     int parent = mirror_parent_open(root, name);
     if (parent < 0)
         return errno == ENOENT || errno == ENOTDIR;
-    bool is_removed =
-        unlinkat(parent, basename(name), flags) == 0 ? fsync(parent) == 0 : errno == ENOENT;
+    bool is_removed = unlinkat(parent, basename(name), flags) == 0 ? !syncs || fsync(parent) == 0
+                                                                   : errno == ENOENT;
     return close(parent) == 0 && is_removed;
 }
 

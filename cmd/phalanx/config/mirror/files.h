@@ -8,8 +8,12 @@
 
 #include <sys/stat.h>
 
-/* As unlinkat(), but durable. A name that is missing counts as removed. */
-bool mirror_remove(int root, const char *name, int flags);
+/* So many changes are synced one by one. More share one sync of the whole file system, which small
+ * updates avoid because it also waits for the data of other programs. */
+#define MIRROR_SYNCS_MAX 32
+
+/* As unlinkat(), and durable if `syncs`. A name that is missing counts as removed. */
+bool mirror_remove(int root, const char *name, int flags, bool syncs);
 
 uint64_t mirror_hash(struct bytes content);
 

@@ -20,10 +20,6 @@
 
 #define STAGED_NAME_BYTES 32
 
-/* So many staged files are synced one by one. More share one sync of the whole file system, which
- * small updates avoid because it also waits for the data of other programs. */
-#define FILE_SYNCS_MAX 32
-
 static bool fail(struct mirror_tree *tree, const char *action, const char *name) {
     failure_print(&tree->failure, "cannot %s %s/%s: %s", action, tree->path, name, strerror(errno));
     cli_error("mirror: %s", tree->failure.text);
@@ -167,7 +163,7 @@ static bool stage_file(struct mirror_tree *tree, char *name, struct bytes conten
     mirror_manifest_insert(&tree->wanted, &file);
     return file.staged == 0 ||
            mirror_file_write(tree->state, staged_name(staged, file.staged), content, tree->root,
-                             file.is_new ? NULL : name, file.staged <= FILE_SYNCS_MAX) ||
+                             file.is_new ? NULL : name, file.staged <= MIRROR_SYNCS_MAX) ||
            fail(tree, "write", name);
 }
 
@@ -308,15 +304,26 @@ static void announce_change(struct mirror_tree *tree) {
 /* ---- Applying -------------------------------------------------------------------------------- */
 
 /* A directory that is not empty stays. */
-static bool prune(struct mirror_tree *tree, const struct mirror_entry *entry) {
+static bool prune(struct mirror_tree *tree, const struct mirror_entry *entry, bool syncs) {
     if (entry->hash != MIRROR_DIRECTORY) {
         announce_change(tree);
-        return mirror_remove(tree->root, entry->name, 0) || fail(tree, "delete", entry->name);
+        return mirror_remove(tree->root, entry->name, 0, syncs) ||
+               fail(tree, "delete", entry->name);
     }
-    if (!mirror_directory_remove(tree->root, tree->state, entry->name) &&
+    if (!mirror_directory_remove(tree->root, tree->state, entry->name, syncs) &&
         is_directory(tree, entry->name))
         add(&tree->kept, entry);
     return true;
+}
+
+/* The reverse order empties a directory before it is deleted. The deletions are durable before the
+ * manifest forgets their names, or a power cut could leave a file that nobody owns. */
+static bool prune_all(struct mirror_tree *tree) {
+    bool syncs_each = tree->stale.count <= MIRROR_SYNCS_MAX;
+    for (size_t i = tree->stale.count; i-- > 0;)
+        if (!prune(tree, &tree->stale.entries[i], syncs_each))
+            return false;
+    return syncs_each || syncfs(tree->root) == 0 || fail(tree, "delete files in", "");
 }
 
 /* Returns 0 or an errno, which is ENOTDIR if anything else occupies the path. */
@@ -389,11 +396,11 @@ static bool prepare_rollback(struct mirror_tree *tree) {
     return is_ready || fail(tree, "save the last good files of", "");
 }
 
-/* The reverse order empties a directory before it is deleted, and lets a new a/b win over a. */
+/* The reverse order lets a new a/b win over a. */
 bool mirror_tree_apply(struct mirror_tree *tree, bool is_trial) {
     const struct mirror_entry *stale = tree->stale.entries;
     /* Before any rename, or a power cut could leave a file without its content. */
-    if (tree->staged_count > FILE_SYNCS_MAX && syncfs(tree->state) != 0)
+    if (tree->staged_count > MIRROR_SYNCS_MAX && syncfs(tree->state) != 0)
         return fail(tree, "write", tree->state_name);
     for (size_t i = 0; i < tree->stale.count; i++)
         if (stale[i].hash != MIRROR_DIRECTORY &&
@@ -401,8 +408,7 @@ bool mirror_tree_apply(struct mirror_tree *tree, bool is_trial) {
             return fail(tree, "delete", stale[i].name);
     tree->is_trial = is_trial;
     bool is_whole = is_trial ? prepare_rollback(tree) : own_added(tree);
-    for (size_t i = tree->stale.count; is_whole && i-- > 0;)
-        is_whole = prune(tree, &stale[i]);
+    is_whole = is_whole && prune_all(tree);
     for (size_t i = tree->wanted.count; is_whole && i-- > 0;)
         is_whole = install(tree, &tree->wanted.entries[i]);
     return is_whole;
