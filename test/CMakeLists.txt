@@ -180,7 +180,8 @@ if(PHALANX_FUZZ)
     set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT ${timeout})
   endforeach()
   target_link_options(fuzz_gateway PRIVATE
-    -Wl,--wrap=rpc_server_connect,--wrap=rpc_server_parsed_items_max,--wrap=rpc_client_of_socket)
+    -Wl,--wrap=rpc_server_connect,--wrap=rpc_server_parsed_items_max
+    -Wl,--wrap=rpc_client_of_socket,--wrap=rpc_client_refusal)
 else()
   # Other builds only compile them, so that a changed interface is noticed at once.
   file(GLOB files CONFIGURE_DEPENDS fuzz/*_fuzz.c)

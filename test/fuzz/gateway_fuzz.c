@@ -16,6 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 int __wrap_rpc_server_connect(struct rpc_server *server);
 size_t __wrap_rpc_server_parsed_items_max(const struct rpc_server *server);
 admission_client __wrap_rpc_client_of_socket(int fd);
+const char *__wrap_rpc_client_refusal(struct rpc_server *server, admission_client client,
+                                      struct bytes authority, enum rpc_code *ret_code);
 // NOLINTEND(bugprone-reserved-identifier)
 
 int __wrap_rpc_server_connect(struct rpc_server *server) {
@@ -30,6 +32,14 @@ size_t __wrap_rpc_server_parsed_items_max(const struct rpc_server *server) {
 
 admission_client __wrap_rpc_client_of_socket(int fd) {
     return (admission_client)fd;
+}
+
+const char *__wrap_rpc_client_refusal(struct rpc_server *server, admission_client client,
+                                      struct bytes authority, enum rpc_code *ret_code) {
+    (void)server;
+    (void)client;
+    *ret_code = RPC_PERMISSION_DENIED;
+    return bytes_equal(authority, bytes_of_text("public")) ? "the address is not trusted" : NULL;
 }
 
 static void read_status(void *context, struct node_status *ret_status) {
