@@ -268,7 +268,7 @@ def a_stopped_node_may_move_but_only_one_copy_uploads(story):
     server.terminate()
     wait_until_archived(story.server(shutil.copytree(server.data_dir, story.directory / "moved"),
                                      **archive.settings).start())
-    wait_for_warning(server.start(), "is a copy")
+    wait_for_warning(server.start(), "the archive has entries that this cluster lacks")
 
 
 # ---- Repair
