@@ -42,8 +42,8 @@
 /* One log entry's payload: a request and the command's header. */
 #define ENTRY_BYTES_MAX (LARGE_REQUEST_BYTES_MAX + 4 * KIB)
 
-/* The same with default settings. Reserves and budgets are
- * sized for this; larger entries are admitted by checks of their own. */
+/* The same with default settings. Reserves and budgets are sized for this; larger entries are
+ * admitted by checks of their own. */
 #define USUAL_ENTRY_BYTES_MAX (REQUEST_BYTES_MAX + 4 * KIB)
 
 /* The largest response to one scan: keys and values together. gRPC clients refuse 4 MiB by

@@ -4,8 +4,8 @@
 
 #include "base/wire.h"
 #include "os/clock.h"
-
 #include "peers/digest.h"
+
 #include <stdlib.h>
 
 /* Together they hold all tokens that a node remembers. */
