@@ -15,6 +15,7 @@ from support.ways_in import CALLS, KEY, STREAMS, Json, tls_context
 
 VERSIONS = (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)
 KEEP_OPEN_S = 20  # the gateway closes a connection that is idle for 75 s
+GRPC_THREADS_MAX = 16
 
 
 class Row:
@@ -31,10 +32,19 @@ class Row:
                 context = tls_context(*files, version=version)
                 first = way(story, node, context)
                 expect(first.works(token()), name, way.__name__, "does not work at first")
-                resumed = way(story, node, context, first.socket.session)
+                resumed = self.resume(first)
                 expect(resumed.works(token()) and resumed.socket.session_reused, name, way.__name__, version)
                 self.open += [first, resumed]
         self.sessions = {one: one.socket.session for one in self.open}
+
+    def resume(self, like):
+        """Connections go to the gRPC threads in turn, and only the thread that issued a ticket accepts it."""
+        for _ in range(GRPC_THREADS_MAX):
+            connection = type(like)(self.story, self.node, like.socket.context, like.socket.session)
+            if connection.socket.session_reused:
+                break
+            connection.close()
+        return connection
 
     def calls(self):
         return [one for one in self.open if not isinstance(one, STREAMS)]
