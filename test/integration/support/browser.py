@@ -129,7 +129,13 @@ class Browser:
 
     def open(self, url):
         """Until all that it is made of is loaded."""
-        self.origin = url.partition("#")[0].partition("?")[0]
+        origin = url.partition("#")[0].partition("?")[0]
+        if self.origin not in ("about:", origin):
+            self._load("about:blank")  # or a last request of the old page would count as one to another host
+        self.origin = origin
+        self._load(url)
+
+    def _load(self, url):
         loader = self._call("Page.navigate", {"url": url})["loaderId"]
         while loader not in self._loaded:
             event = self._read(patient(ANSWER_S))
