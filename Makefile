@@ -192,10 +192,10 @@ tsan: setup ## build and test with ThreadSanitizer
 	scripts/setup.sh suite
 	cmake --workflow --preset tsan
 
-threads: build ## run the integration and stress tests, then the memory cases, with four gRPC threads
+threads: release-programs ## run the integration and stress tests, then the memory cases, with four gRPC threads
 	scripts/setup.sh suite
 	GRPC_THREADS=4 scripts/test.sh -L 'integration|stress'
-	GRPC_THREADS=4 test/schedule/memory.sh
+	GRPC_THREADS=4 $(ON_RELEASE) test/schedule/memory.sh
 
 tsan-threads: build ## the same under ThreadSanitizer; TESTS= selects
 	scripts/setup.sh test

@@ -160,9 +160,9 @@ def a_crowd_of_slow_senders_is_charged_in_full_also_after_small_puts(story):
     expect(not any(upload.done() for upload in uploads), "an upload was refused")
 
 
-def server_for_slow_readers(story, memory_mb, value_count):
+def server_for_slow_readers(story, memory_mb, value_count, **settings):
     """A ping waits behind a slow response, so the default keepalive timeout could end a read after 40 s."""
-    server = story.server(MEMORY_MB=memory_mb, GRPC_KEEPALIVE_TIMEOUT_MS=600_000).start()
+    server = story.server(MEMORY_MB=memory_mb, GRPC_KEEPALIVE_TIMEOUT_MS=600_000, **settings).start()
     for number in range(value_count):
         server.put(bulk.key(number), VALUE)
     return server
@@ -242,8 +242,10 @@ def writes_wait_for_the_memory_of_their_responses(story):
 
 
 def with_slow_readers(story, reader_count, megabytes, name):
-    """Starts a server, and fills its class of responses `name`."""
-    server = server_for_slow_readers(story, memory_mb=128, value_count=megabytes)
+    """Starts a server, and fills its class of responses `name`.
+
+    The cases are sized for one gate. Further gRPC threads would each get a part of its memory."""
+    server = server_for_slow_readers(story, memory_mb=128, value_count=megabytes, GRPC_THREADS=1)
     # With more pieces, the link falls behind a busy client, and the server could evict its readers as stalled.
     slow = SlowLink(story, server, 100_000, pieces_per_s=2)
     reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(reader_count)]
