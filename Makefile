@@ -195,7 +195,8 @@ tsan: setup ## build and test with ThreadSanitizer
 threads: release-programs ## run the integration and stress tests, then the memory cases, with four gRPC threads
 	scripts/setup.sh suite
 	GRPC_THREADS=4 scripts/test.sh -L 'integration|stress'
-	GRPC_THREADS=4 $(ON_RELEASE) test/schedule/memory.sh
+	GRPC_THREADS=4 test/schedule/memory.sh
+	GRPC_THREADS=4 $(ON_RELEASE) test/schedule/memory.sh small_node
 
 tsan-threads: build ## the same under ThreadSanitizer; TESTS= selects
 	scripts/setup.sh test

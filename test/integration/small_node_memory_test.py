@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""etcd's Go client does not exhaust the memory of a small machine, such as Fly.io's default one.
-
-These cases need the release build: Debian's gRPC has no overload protection."""
+"""etcd's Go client does not exhaust the memory of a small machine, such as Fly.io's default one."""
 import contextlib
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -15,12 +14,13 @@ from support import NotApplicable, bulk, expect, main, memory_test
 from support.client import insist
 from support.go import etcd_burst
 from support.neighborhood import Neighborhood
-from support.story import IS_INSTRUMENTED
+from support.story import IS_INSTRUMENTED, SERVER
 
 MEMORY_MB = 460
 CORES = 1 / 8
 SECONDS = 20
 QUIET_RATE = 20
+PROTECTED_GRPC_MINOR = 83  # as in src/rpc/transport/grpc_release.c
 
 
 def outcomes_of(story, *loads, memory_mb=MEMORY_MB):
@@ -41,12 +41,19 @@ def outcomes_of(story, *loads, memory_mb=MEMORY_MB):
     return outcomes, place.peak_mb
 
 
+def require_overload_protection():
+    version = subprocess.check_output([SERVER, "--version"], text=True)
+    if int(re.search(r"gRPC 1\.(\d+)", version)[1]) < PROTECTED_GRPC_MINOR:
+        raise NotApplicable("this gRPC has no overload protection; `make memory` tests the release build")
+
+
 def gets(rate, timeout):
     return f"-op=get -rate={rate} -requests={rate * SECONDS} -timeout={timeout}"
 
 
 def overload(story, load):
     """Returns the node's peak in MB."""
+    require_overload_protection()
     (impatient, quiet), peak_mb = outcomes_of(story, load, gets(QUIET_RATE, "5s"))
     if set(impatient) == {"ok"}:
         raise NotApplicable("this machine is so fast that the node served every call")
@@ -67,6 +74,7 @@ def calls_that_expire_after_a_second_do_not_pile_up(story):
 @memory_test
 def expired_calls_of_many_connections_do_not_pile_up(story):
     """Each connection keeps to its stream limit, so only the limit on pending calls bounds their sum."""
+    require_overload_protection()
     (outcomes,), _ = outcomes_of(story, gets(8000, "1s") + " -connections=64", memory_mb=256)
     expect("ok" in outcomes, outcomes)
 
