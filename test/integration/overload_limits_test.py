@@ -241,11 +241,9 @@ def writes_wait_for_the_memory_of_their_responses(story):
     wait_until(lambda: admission(server, "used_bytes", "write_responses") == 0, 20, "free memory")
 
 
-def with_slow_readers(story, reader_count, megabytes, name):
-    """Starts a server, and fills its class of responses `name`.
-
-    The cases are sized for one gate. Further gRPC threads would each get a part of its memory."""
-    server = server_for_slow_readers(story, memory_mb=128, value_count=megabytes, GRPC_THREADS=1)
+def with_slow_readers(story, reader_count, megabytes, name, **settings):
+    """Starts a server, and fills its class of responses `name`."""
+    server = server_for_slow_readers(story, memory_mb=128, value_count=megabytes, **settings)
     # With more pieces, the link falls behind a busy client, and the server could evict its readers as stalled.
     slow = SlowLink(story, server, 100_000, pieces_per_s=2)
     reads = [begin(slow.client(), "Range", **bulk.PREFIX) for _ in range(reader_count)]
@@ -262,8 +260,9 @@ def begin_writes(server, count, response_mb, value_bytes=50_000):
 
 @memory_test
 def slow_readers_do_not_delay_writes_that_return_a_value(story):
+    """The number of writes is for the memory of one gate. Further gRPC threads would each get a part of it."""
     for reader_count, megabytes, name in ((2, 40, "lists"), (8, 7, "pages")):
-        server, _, _ = with_slow_readers(story, reader_count, megabytes, name)
+        server, _, _ = with_slow_readers(story, reader_count, megabytes, name, GRPC_THREADS=1)
         expect_served(begin_writes(server, 250, 1))
         expect(admission(server, "wait_seconds_total", name) == 0, "the writes waited for", name)
 
@@ -284,7 +283,7 @@ def expect_others_to_pass(server, slow, reads, waiting, name):
 def writes_that_wait_for_slow_readers_let_other_requests_pass(story):
     """The gate holds 195 of these writes, so more would block the other requests if they stayed there. The class
     waiting_requests holds 236, because it counts each twice. Beyond that, a write may be refused."""
-    server, slow, reads = with_slow_readers(story, 1, 44, "lists")
+    server, slow, reads = with_slow_readers(story, 1, 44, "lists", GRPC_THREADS=1)
     expect_others_to_pass(server, slow, reads, begin_writes(server, 210, 6), "lists")
 
 
