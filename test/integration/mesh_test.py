@@ -177,40 +177,46 @@ def a_snapshot_is_sent_with_bbr(story):
     expect(found == ["bbr"], found)
 
 
-# Clients of one region, each of whom writes again once it has its answer. Prints the time of each one's
-# quickest write: the others also show how busy this machine is.
+# Clients of one region, each of whom writes again once it has its answer. Prints who leads just before they
+# stop, and the time of each one's quickest write: the others also show how busy this machine is.
 WORK = """
 import sys, threading, time
 sys.path.insert(0, sys.argv[1])
 from support.client import Client, insist
 
-def write(number, end, quickest):
+def write(number):
     client = Client(sys.argv[2])
     taken = []
-    while time.monotonic() < end:
+    while not is_over.is_set():
         began = time.monotonic()
         insist(lambda: client.put(f"work/{sys.argv[2]}/{number}", "x"))
         taken.append(time.monotonic() - began)
     quickest.append(min(taken))
 
-quickest = []
-end = time.monotonic() + float(sys.argv[4])
-threads = [threading.Thread(target=write, args=(i, end, quickest)) for i in range(int(sys.argv[3]))]
+quickest, is_over = [], threading.Event()
+threads = [threading.Thread(target=write, args=(i,), daemon=True) for i in range(int(sys.argv[3]))]
 for thread in threads: thread.start()
+time.sleep(float(sys.argv[4]))
+leader = insist(Client(sys.argv[2]).status).leader_id
+is_over.set()
 for thread in threads: thread.join()
-print(*quickest)
+print(leader or "nobody", *quickest)
 """
 
 
 def work(mesh, busy, seconds):
-    """One client in each region, and so many more in the busy one, for so long. What a write takes, by
-    region, in milliseconds."""
+    """One client in each region, and so many more in the busy one, for so long. Returns what a write takes, by
+    region, in milliseconds, and who led as each region's clients ended. Afterwards, the leader may leave again."""
+    taken_ms, leaders = {}, {}
+
     def run(region):
         told = mesh.run("exec", region, "/usr/bin/python3", "-c", WORK, str(ROOT / "test/integration"),
                         f"[{ADDRESSES[region]}]:9000", str(CROWD if region == busy else 1), str(seconds))
-        return region, 1000 * statistics.mean(map(float, told.split()))
+        leaders[region], *quickest_s = told.split()
+        taken_ms[region] = 1000 * statistics.mean(map(float, quickest_s))
     with concurrent.futures.ThreadPoolExecutor(len(ADDRESSES)) as pool:
-        return dict(pool.map(run, ADDRESSES))
+        list(pool.map(run, ADDRESSES))
+    return taken_ms, leaders
 
 
 def mean_of_all(taken_ms, busy):
@@ -228,9 +234,9 @@ def work_until_followed(mesh, busy):
     """What a write takes in the shift in which the leader has come. What it costs to stay is measured by
     what clients do, which is less on a busy machine: that may need one more."""
     for _ in range(3):
-        mean_ms = mean_of_all(work(mesh, busy, SHIFT_S), busy)
-        if region_of(mesh.leader()) == busy:
-            return mean_ms
+        taken_ms, leaders = work(mesh, busy, SHIFT_S)
+        if leaders[busy] == machine(busy):
+            return mean_of_all(taken_ms, busy)
     raise AssertionError(f"all work in {busy}, and the leader is elsewhere")
 
 
@@ -256,7 +262,7 @@ def a_leader_that_follows_beats_one_that_stays(story):
     for node in mesh:
         place = region_of(node)
         mesh.pin(place)
-        taken_ms = work(mesh, None, 5)
+        taken_ms, _ = work(mesh, None, 5)
         staying[place] = statistics.mean(mean_of_all(taken_ms, busy) for busy in SHIFTS)
     follows, stays = statistics.mean(following.values()), statistics.mean(staying.values())
     story.say(f"a write takes {follows:.0f} ms with a leader that follows; with one that "
