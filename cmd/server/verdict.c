@@ -1,6 +1,7 @@
 #include "server/verdict.h"
 
 #include "base/wire.h"
+#include "os/directory_sync.h"
 #include "os/logger.h"
 
 #include <errno.h>
@@ -29,20 +30,12 @@ static bool write_file(const char *path, raft_id member, raft_index index) {
     return close(fd) == 0 && is_written;
 }
 
-static bool sync_directory(const char *path) {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    bool is_synced = fsync(fd) == 0 || errno == EINVAL;
-    return close(fd) == 0 && is_synced;
-}
-
 void verdict_save(const char *data_dir, raft_id member, raft_index index) {
     char path[PATH_MAX];
     path_of(data_dir, path);
     bool is_changed =
         index != 0 ? write_file(path, member, index) : unlink(path) == 0 || errno == ENOENT;
-    if (!is_changed || !sync_directory(data_dir))
+    if (!is_changed || directory_sync(data_dir) != STATUS_OK)
         log_warn("cannot change the file diverged in the data directory",
                  log_errno("error", errno));
 }

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/mix.h"
 #include "os/clock.h"
+#include "os/directory_sync.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -35,22 +36,13 @@ static enum status fail(struct backup_storage *storage, const char *verb, const 
     return FAILURE(storage->failure, STATUS_IO, "cannot %s %s: %s", verb, path, strerror(errno));
 }
 
-static bool sync_parent(const char *path) {
-    char copy[PATH_MAX];
-    (void)snprintf(copy, sizeof copy, "%s", path);
-    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    bool is_synced = fsync(fd) == 0 || errno == EINVAL; /* some network mounts lack this fsync */
-    return close(fd) == 0 && is_synced;
-}
-
 static bool make_parents(char *path) {
     bool is_made = true;
     for (char *slash = strchr(path + 1, '/'); slash && is_made; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
         if (access(path, F_OK) != 0)
-            is_made = (mkdir(path, 0750) == 0 || errno == EEXIST) && sync_parent(path);
+            is_made = (mkdir(path, 0750) == 0 || errno == EEXIST) &&
+                      directory_sync_parent(path) == STATUS_OK;
         *slash = '/';
     }
     return is_made;
@@ -133,7 +125,7 @@ static enum status put(struct backup_storage *storage, const char *name, struct 
     if (fd >= 0 && is_for_owner) /* as after sudo; not every file system has owners */
         (void)!fchown(fd, owner.st_uid, owner.st_gid);
     if (fd >= 0 && write_and_close(storage, fd, bytes) && rename(temporary, path) == 0 &&
-        sync_parent(path))
+        directory_sync_parent(path) == STATUS_OK)
         return STATUS_OK;
     status = fail(storage, "write to", d->root);
     (void)unlink(temporary); /* if it exists */

@@ -1,6 +1,7 @@
 #include "store/directory.h"
 
 #include "base/plant.h"
+#include "os/directory_sync.h"
 #include "os/logger.h"
 #include "store/owner.h"
 #include "store/reserve.h"
@@ -294,21 +295,11 @@ bool store__path_is_missing(const char *path) {
 }
 
 enum status store__directory_sync(const char *path) {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return errno == EMFILE || errno == ENFILE || errno == ENOMEM ? STATUS_OVERLOAD : STATUS_IO;
-    int result = PLANTED(skip_directory_sync) ? 0 : fsync(fd);
-    int error = errno;
-    (void)close(fd); /* only read from */
-    errno = error;
-    /* Some file systems cannot sync a directory, and say so. */
-    return result == 0 || error == EINVAL ? STATUS_OK : STATUS_IO;
+    return PLANTED(skip_directory_sync) ? STATUS_OK : directory_sync(path);
 }
 
 enum status store__parent_sync(const char *path) {
-    char parent[PATH_MAX];
-    parent_of(path, parent);
-    return store__directory_sync(parent);
+    return PLANTED(skip_directory_sync) ? STATUS_OK : directory_sync_parent(path);
 }
 
 /* Files created in the folder inherit the flag. Other file systems neither know nor need it. */

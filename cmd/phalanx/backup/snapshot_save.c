@@ -1,4 +1,5 @@
 /* snapshot save: a server's state into a file that appears only when it is whole. */
+#include "os/directory_sync.h"
 #include "os/file_attributes.h"
 #include "phalanx/backup/snapshot.h"
 #include "phalanx/backup/snapshot_source.h"
@@ -132,28 +133,12 @@ static bool write_fully(int fd, struct bytes bytes) {
     return true;
 }
 
-/* A renamed file is there after a power cut only once its directory is synced. */
-static bool sync_directory_of(const char *path) {
-    const char *slash = strrchr(path, '/');
-    char directory[PATH_BYTES_MAX];
-    if (slash == NULL)
-        snprintf(directory, sizeof directory, ".");
-    else /* with its slash, as it may be the root */
-        snprintf(directory, sizeof directory, "%.*s", (int)(slash + 1 - path), path);
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    bool is_synced = fsync(fd) == 0 || errno == EINVAL; /* not every file system can */
-    close(fd);
-    return is_synced;
-}
-
 static bool save_publish(struct save *save) {
     if (fsync(save->fd) != 0)
         return save_fail("cannot sync", save->temporary, errno);
     if (rename(save->temporary, save->path) != 0)
         return save_fail("cannot rename", save->temporary, errno);
-    if (!sync_directory_of(save->path))
+    if (directory_sync_parent(save->path) != STATUS_OK)
         return save_fail("cannot sync the directory of", save->path, errno);
     return true;
 }
