@@ -9,18 +9,30 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "large"))
 
+import grpc
 from cgroup import CpuCgroup
 from support import NotApplicable, bulk, expect, main, memory_test
-from support.client import insist
+from support.client import CallFailed, insist
 from support.go import etcd_burst
 from support.neighborhood import Neighborhood
-from support.story import IS_INSTRUMENTED, SERVER
+from support.story import IS_INSTRUMENTED, SERVER, wait_until
 
 MEMORY_MB = 460
 CORES = 1 / 8
 SECONDS = 20
 QUIET_RATE = 20
 PROTECTED_GRPC_MINOR = 83  # as in src/rpc/transport/grpc_release.c
+
+
+def has_caught_up(node):
+    """Until then, it may drop a new connection or cancel a new call."""
+    try:
+        insist(node.status)
+    except CallFailed as failed:
+        if failed.code != grpc.StatusCode.CANCELLED:
+            raise
+        return False
+    return True
 
 
 def outcomes_of(story, *loads, memory_mb=MEMORY_MB):
@@ -37,7 +49,7 @@ def outcomes_of(story, *loads, memory_mb=MEMORY_MB):
                                                         stdout=subprocess.PIPE)) for load in loads]
         outcomes = [json.load(client.stdout)["outcomes"] for client in clients]
         story.say(f"{loads[0]}: {place.peak_mb:.0f} MB at most; {outcomes}")
-        insist(place.leader.status)  # until it has worked off its backlog, it may drop a new connection
+        wait_until(lambda: has_caught_up(place.leader), 60, "the end of the backlog")
     return outcomes, place.peak_mb
 
 

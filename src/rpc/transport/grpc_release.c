@@ -3,6 +3,7 @@
 #include "base/bounds.h"
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/excess.h"
 #include "os/logger.h"
 
 #include <dlfcn.h>
@@ -137,12 +138,15 @@ void rpc__grpc_stop_deadline_timer(grpc_call *call) {
 
 /* The core cancels calls once too many wait for the server to accept them. Its default of 1,000 is
  * less than an ordinary burst. But admission does not see these calls yet, and each takes some
- * 15 KB, so they may fill only about half of the memory. */
+ * 15 KB, so they may fill only about half of the spare memory. On a node that is short of CPU time,
+ * the core holds thousands more outside that queue. The reserve is for those and the process. */
+#define RESERVED_BYTES (128 * MIB)
 #define MEMORY_BYTES_PER_PENDING_CALL (32 * KIB)
 #define PENDING_CALLS_MIN 4096
 
 static grpc_arg pending_calls_arg(const char *key, size_t count_max, size_t memory_bytes) {
-    size_t count = least(memory_bytes / MEMORY_BYTES_PER_PENDING_CALL, count_max);
+    size_t spare_bytes = excess(memory_bytes, RESERVED_BYTES);
+    size_t count = least(spare_bytes / MEMORY_BYTES_PER_PENDING_CALL, count_max);
     return rpc__integer_arg(key, count > PENDING_CALLS_MIN ? (int)count : PENDING_CALLS_MIN);
 }
 
