@@ -85,7 +85,7 @@ static void start(const char *address) {
         rpc__integer_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
         rpc__integer_arg(RPC__GRPC_DEADLINE_CHECK, 0),
     };
-    const grpc_channel_args args = {.num_args = 2 + rpc__grpc_server_args(SIZE_MAX, list + 2),
+    const grpc_channel_args args = {.num_args = 2 + rpc__grpc_server_args(SIZE_MAX, 1, list + 2),
                                     .args = list};
     server = grpc_server_create(&args, NULL);
     queue = grpc_completion_queue_create_for_next(NULL);

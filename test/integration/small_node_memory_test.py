@@ -35,14 +35,14 @@ def has_caught_up(node):
     return True
 
 
-def outcomes_of(story, *loads, memory_mb=MEMORY_MB):
+def outcomes_of(story, *loads, memory_mb=MEMORY_MB, **settings):
     """Runs the loads at once against a fresh node. Returns their outcomes, and the node's peak in MB."""
     if IS_INSTRUMENTED:
         raise NotApplicable("sanitizers need more memory and CPU time")
     program = etcd_burst()
     group = CpuCgroup(f"small-{story.random.getrandbits(32)}", memory_mb * bulk.MIB, weight=10)
     story.at_end(group.remove)
-    place = Neighborhood(story, 1, memory_mb, [group])
+    place = Neighborhood(story, 1, memory_mb, [group], **settings)
     group.throttle(CORES)
     with place.watched(), contextlib.ExitStack() as stack:
         clients = [stack.enter_context(subprocess.Popen([program, f"-endpoint={place.leader.address}", *load.split()],
@@ -59,8 +59,8 @@ def require_overload_protection():
         raise NotApplicable("this gRPC has no overload protection; `make memory` tests the release build")
 
 
-def gets(rate, timeout):
-    return f"-op=get -rate={rate} -requests={rate * SECONDS} -timeout={timeout}"
+def gets(rate, timeout, seconds=SECONDS):
+    return f"-op=get -rate={rate} -requests={rate * seconds} -timeout={timeout}"
 
 
 def overload(story, load):
@@ -85,10 +85,21 @@ def calls_that_expire_after_a_second_do_not_pile_up(story):
 
 @memory_test
 def expired_calls_of_many_connections_do_not_pile_up(story):
-    """Each connection keeps to its stream limit, so only the limit on pending calls bounds their sum."""
+    """Each connection keeps to its stream limit, so only the limit on pending calls bounds their sum.
+    GRPC_THREADS=auto starts one thread for this much memory."""
     require_overload_protection()
-    (outcomes,), _ = outcomes_of(story, gets(8000, "1s") + " -connections=64", memory_mb=256)
+    (outcomes,), _ = outcomes_of(story, gets(8000, "1s") + " -connections=64", memory_mb=256, GRPC_THREADS=1)
     expect("ok" in outcomes, outcomes)
+
+
+@memory_test
+def threads_share_the_memory_for_pending_calls(story):
+    """GRPC_THREADS=auto starts two threads for this much memory. The node needs longer to fill it."""
+    require_overload_protection()
+    load = gets(8000, "1s", seconds=50) + " -connections=64"
+    (outcomes,), peak_mb = outcomes_of(story, load, memory_mb=512, GRPC_THREADS=2)
+    expect("ok" in outcomes, outcomes)
+    expect(peak_mb < 512 * 3 / 4, "the guard may close connections at", peak_mb, "MB")
 
 
 @memory_test

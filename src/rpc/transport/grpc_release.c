@@ -144,10 +144,9 @@ void rpc__grpc_stop_deadline_timer(grpc_call *call) {
 #define MEMORY_BYTES_PER_PENDING_CALL (32 * KIB)
 #define PENDING_CALLS_MIN 4096
 
-static grpc_arg pending_calls_arg(const char *key, size_t count_max, size_t memory_bytes) {
-    size_t spare_bytes = excess(memory_bytes, RESERVED_BYTES);
-    size_t count = least(spare_bytes / MEMORY_BYTES_PER_PENDING_CALL, count_max);
-    return rpc__integer_arg(key, count > PENDING_CALLS_MIN ? (int)count : PENDING_CALLS_MIN);
+static size_t pending_calls_max(size_t memory_bytes) {
+    size_t count = excess(memory_bytes, RESERVED_BYTES) / MEMORY_BYTES_PER_PENDING_CALL;
+    return count > PENDING_CALLS_MIN ? count : PENDING_CALLS_MIN;
 }
 
 /* A call that has ended counts against its connection's stream limit until it is freed, so the core
@@ -156,15 +155,16 @@ static grpc_arg pending_calls_arg(const char *key, size_t count_max, size_t memo
 #define ENDED_CALLS_MAX 1024
 #define ENDED_CALLS_MEMORY_BYTES_MIN (900 * MIB)
 
-size_t rpc__grpc_server_args(size_t memory_bytes,
+size_t rpc__grpc_server_args(size_t memory_bytes, unsigned thread_count,
                              grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]) {
     /* Filters are costly here. The server accepts no compression, and checks sizes itself. */
     ret_args[0] = rpc__integer_arg(GRPC_ARG_MINIMAL_STACK, 1);
     /* After 32 requests, the rest of a read would move to a thread pool. */
     ret_args[1] = rpc__integer_arg("grpc.http2.max_requests_per_read", 512);
-    ret_args[2] = pending_calls_arg("grpc.server.max_pending_requests", 16384, memory_bytes);
+    size_t pending = pending_calls_max(memory_bytes / thread_count);
+    ret_args[2] = rpc__integer_arg("grpc.server.max_pending_requests", (int)least(pending, 16384));
     ret_args[3] =
-        pending_calls_arg("grpc.server.max_pending_requests_hard_limit", 32768, memory_bytes);
+        rpc__integer_arg("grpc.server.max_pending_requests_hard_limit", (int)least(pending, 32768));
     if (memory_bytes < ENDED_CALLS_MEMORY_BYTES_MIN)
         return 4;
     ret_args[4] = rpc__integer_arg("grpc.http2.max_deallocating_streams", ENDED_CALLS_MAX);
@@ -177,9 +177,9 @@ void rpc__grpc_stop_deadline_timer(grpc_call *call) {
     (void)call;
 }
 
-size_t rpc__grpc_server_args(size_t memory_bytes,
+size_t rpc__grpc_server_args(size_t memory_bytes, unsigned thread_count,
                              grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]) {
-    (void)memory_bytes, (void)ret_args;
+    (void)memory_bytes, (void)thread_count, (void)ret_args;
     return 0;
 }
 

@@ -48,9 +48,10 @@ void rpc__grpc_stop_deadline_timer(grpc_call *call);
  * its calls do not change. */
 void rpc__grpc_set_connection_window_min(size_t bytes);
 
-/* Server settings that only this release needs. Returns their count. */
+/* Server settings that only this release needs. Returns their count. The threads, each with a
+ * server of its own, share the memory. */
 #define RPC__GRPC_SERVER_ARGS_MAX 5
-size_t rpc__grpc_server_args(size_t memory_bytes,
+size_t rpc__grpc_server_args(size_t memory_bytes, unsigned thread_count,
                              grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]);
 
 #endif
