@@ -2,7 +2,7 @@
  * folders are read at one revision, and a later one wins. */
 #include "phalanx/client/messages.h"
 #include "phalanx/commands.h"
-#include "phalanx/config/env_names.h"
+#include "phalanx/shared/variables/env_names.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/folder/folder.h"
 #include "phalanx/shared/process/job.h"

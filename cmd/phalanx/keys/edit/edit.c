@@ -8,7 +8,7 @@
 #include "phalanx/keys/edit/editor.h"
 #include "phalanx/keys/edit/json_syntax.h"
 #include "phalanx/keys/edit/save.h"
-#include "phalanx/keys/edit/text.h"
+#include "phalanx/shared/text.h"
 #include "phalanx/line/argument.h"
 #include "phalanx/line/consent.h"
 #include "phalanx/output/advice.h"

@@ -1,4 +1,4 @@
-#include "phalanx/config/env_names.h"
+#include "phalanx/shared/variables/env_names.h"
 
 #include <ctype.h>
 #include <fnmatch.h>

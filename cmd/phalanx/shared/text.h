@@ -1,6 +1,6 @@
 /* What text editors do to a value, and how the value is recovered from the file that they save. */
-#ifndef PHALANX_CLI_EDIT_TEXT_H
-#define PHALANX_CLI_EDIT_TEXT_H
+#ifndef PHALANX_CLI_TEXT_H
+#define PHALANX_CLI_TEXT_H
 
 #include "base/bytes.h"
 

@@ -1,4 +1,4 @@
-#include "phalanx/keys/edit/text.h"
+#include "phalanx/shared/text.h"
 
 #include "base/prefix.h"
 
