@@ -39,12 +39,21 @@ static struct bytes without_added_newline(struct bytes old, struct bytes text) {
     return bytes_of(text.data, text.len - (has_return ? 2 : 1));
 }
 
+static bool is_one_line(struct bytes text) {
+    return text.len == 0 || memchr(text.data, '\n', text.len) == NULL;
+}
+
+struct bytes cli_text_bare_line(struct bytes value) {
+    const struct bytes bare =
+        without_added_newline(bytes_of_text(""), cli_text_without_mark(value));
+    return is_one_line(bare) ? bare : value;
+}
+
 struct bytes cli_text_value(struct bytes old, struct bytes saved, bool is_json) {
     bool had_mark = cli_text_without_mark(old).len < old.len;
     const struct bytes unmarked = had_mark ? saved : cli_text_without_mark(saved);
     const struct bytes bare = without_added_newline(old, unmarked);
-    bool is_one_line = memchr(bare.data, '\n', bare.len) == NULL;
-    if (is_one_line || bytes_equal(bare, old))
+    if (is_one_line(bare) || bytes_equal(bare, old))
         return bare;
     return is_json ? unmarked : saved;
 }

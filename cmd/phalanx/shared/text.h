@@ -13,6 +13,10 @@ bool cli_text_is_blank(struct bytes text);
 
 struct bytes cli_text_without_mark(struct bytes text);
 
+/* A value of one line, without the line ending and the byte order mark that `echo` or an editor has
+ * added. A value of several lines is a file, such as a PEM key, and stays as it is. */
+struct bytes cli_text_bare_line(struct bytes value);
+
 /* The part of `saved` that is the new value. Editors add a final newline, and some a byte order
  * mark. Unless `old` had them, a value of one line loses both, and JSON loses the mark. A value of
  * several lines is a file, which may need them. */

@@ -8,11 +8,11 @@
 #include "phalanx/keys/edit/editor.h"
 #include "phalanx/keys/edit/json_syntax.h"
 #include "phalanx/keys/edit/save.h"
-#include "phalanx/shared/text.h"
 #include "phalanx/line/argument.h"
 #include "phalanx/line/consent.h"
 #include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/text.h"
 
 #include <ctype.h>
 #include <errno.h>

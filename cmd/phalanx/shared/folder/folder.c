@@ -131,6 +131,22 @@ enum cli_exit cli_folder_find(struct cli_folder *folder, struct cli_caller *call
     return is_key_denied ? cli_folder_read(folder, caller, folder->revision) : CLI_EXIT_OK;
 }
 
+enum cli_exit cli_folder_newest_revision(struct cli_caller *caller, const char *command,
+                                         const char *const *names, size_t count,
+                                         int64_t *ret_revision) {
+    enum cli_exit end = CLI_EXIT_OK;
+    int64_t newest = 0;
+    for (size_t i = 0; end == CLI_EXIT_OK && i < count; i++) {
+        struct cli_folder probe = {command, .is_probe = true};
+        end = cli_folder_find(&probe, caller, bytes_of_text(names[i]), 0);
+        newest = probe.revision > newest ? probe.revision : newest;
+        arena_close(&probe.arena);
+    }
+    if (end == CLI_EXIT_OK)
+        *ret_revision = newest;
+    return end;
+}
+
 /* ---- Comparing ------------------------------------------------------------------------------- */
 
 enum cli_exit cli_folder_compare(struct cli_comparison *c, struct cli_caller *caller) {

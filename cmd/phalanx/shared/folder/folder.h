@@ -63,6 +63,12 @@ enum cli_exit cli_folder_read(struct cli_folder *folder, struct cli_caller *call
 enum cli_exit cli_folder_find(struct cli_folder *folder, struct cli_caller *caller,
                               struct bytes name, int64_t revision);
 
+/* Finds a revision that includes every acknowledged write to each of these arguments. That of one
+ * read would not do: under a read rule, a member is current only for the keys of that rule. */
+enum cli_exit cli_folder_newest_revision(struct cli_caller *caller, const char *command,
+                                         const char *const *names, size_t count,
+                                         int64_t *ret_revision);
+
 /* Appends an item with a copy of the name, for a folder that does not come from the cluster. */
 struct cli_folder_item *cli_folder_add(struct cli_folder *folder, struct bytes name);
 

@@ -4,10 +4,12 @@
 #include <fnmatch.h>
 #include <string.h>
 
-/* Patterns for fnmatch(), in which | separates alternatives. */
+/* Patterns for fnmatch(), in which | separates alternatives. The list prevents accidents, and is not
+ * extended: whoever writes a program's variables controls it. */
 static const char *const controlling[] = {
     /* The loader and the C library */
-    "@(LD|DYLD|GCONV|GLIBC)_*",
+    "LD_!(SDK_KEY|MOBILE_KEY|CLIENT_*|API_*|ACCESS_TOKEN|PROJ*|ENV*)", /* LaunchDarkly's pass */
+    "@(DYLD|GCONV|GLIBC)_*",
     "@(LOCPATH|NLSPATH|HOSTALIASES|LOCALDOMAIN|RES_OPTIONS|RESOLV_HOST_CONF|MALLOC_TRACE)",
     /* Shells, and where programs look for their own configuration */
     "@(PATH|HOME|SHELL|IFS|CDPATH|FPATH|ZDOTDIR|SHELLOPTS|BASHOPTS|GLOBIGNORE|PROMPT_COMMAND)",
@@ -20,15 +22,16 @@ static const char *const controlling[] = {
     /* Runtimes and their package managers */
     "PYTHON!(_*|UNBUFFERED|DONTWRITEBYTECODE|HASHSEED|FAULTHANDLER|IOENCODING|UTF8)",
     "@(PIP_*|GUNICORN_CMD_ARGS|PERL5*|PERLLIB|RUBYOPT|RUBYLIB|GEM_HOME|GEM_PATH|BUNDLE_GEMFILE)",
-    "@(NODE_OPTIONS|NODE_PATH|npm_config_*|NPM_CONFIG_*|PHPRC|PHP_INI_SCAN_DIR|LUA_*)",
+    "@(NODE_OPTIONS|NODE_PATH|PHPRC|PHP_INI_SCAN_DIR|LUA_*)",
     "@(*JAVA_OPTIONS|*JAVA_OPTS|JAVA_TOOL_OPTIONS|JAVA_HOME|CLASSPATH|ERL_*FLAGS|ERL_LIBS)",
     "@(DOTNET_STARTUP_HOOKS|DOTNET_ADDITIONAL_DEPS|CORECLR_*)",
     /* Whom the program connects to, and whom it trusts */
-    "@(http|https|all|grpc)_proxy",
-    "@(HTTP|HTTPS|ALL)_PROXY",
     "@(OPENSSL_*|SSL_CERT_FILE|SSL_CERT_DIR|SSLKEYLOGFILE|CURL_CA_BUNDLE|REQUESTS_CA_BUNDLE)",
     "@(NODE_EXTRA_CA_CERTS|NODE_TLS_REJECT_UNAUTHORIZED|KUBECONFIG|DOCKER_HOST|PHALANX_*)",
 };
+
+/* npm and Python read these in any mixture of cases. */
+#define CONTROLLING_IN_ANY_CASE "@(npm_config_*|@(http|https|all|grpc)_proxy)"
 
 static bool has_only_word_characters(struct bytes text, const char *others) {
     for (size_t i = 0; i < text.len; i++)
@@ -48,5 +51,5 @@ bool env_gives_control(const char *name, struct bytes value) {
     for (size_t i = 0; i < sizeof controlling / sizeof controlling[0]; i++)
         if (fnmatch(controlling[i], name, FNM_EXTMATCH) == 0)
             return true;
-    return false;
+    return fnmatch(CONTROLLING_IN_ANY_CASE, name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }

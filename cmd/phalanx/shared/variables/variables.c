@@ -1,0 +1,114 @@
+#include "phalanx/shared/variables/variables.h"
+
+#include "phalanx/client/messages.h"
+#include "phalanx/output/output.h"
+#include "phalanx/shared/text.h"
+#include "phalanx/shared/variables/env_names.h"
+
+#include <search.h>
+
+/* Linux limits one NAME=value to 32 pages. */
+#define VARIABLE_BYTES_MAX (128 * KIB - 1)
+
+static int compare_names(const void *first, const void *second) {
+    const char *a = first, *b = second;
+    return bytes_compare(bytes_of(a, strcspn(a, "=")), bytes_of(b, strcspn(b, "=")));
+}
+
+static bool is_argument(const struct cli_variables *v, struct bytes key) {
+    for (size_t i = 0; i < v->name_count; i++)
+        if (bytes_equal(key, bytes_of_text(v->names[i])))
+            return true;
+    return false;
+}
+
+/* Why the key must not become this variable; NULL: it may. */
+static const char *objection_to(const struct cli_variables *v, struct bytes key, const char *name,
+                                struct bytes value) {
+    if (value.len > 0 && memchr(value.data, '\0', value.len) != NULL)
+        return "has a zero byte, which no variable can hold";
+    if (strlen(name) + 1 + value.len > VARIABLE_BYTES_MAX)
+        return "exceeds the 128 KiB of a variable; `phalanx mirror` writes it as a file";
+    if (env_gives_control(name, value) && !is_argument(v, key))
+        return "would let its writer control this host; to accept that, also name this key before "
+               "--";
+    return NULL;
+}
+
+/* Does nothing if a later argument has set the name. */
+static bool add_variable(struct cli_variables *v, struct bytes key, struct bytes name,
+                         struct bytes value) {
+    char *variable = arena_take_zeroed(&v->arena, name.len + value.len + 2, 1);
+    CHECK(variable != NULL);
+    memcpy(variable, name.data, name.len);
+    if (tfind(variable, &v->by_name, compare_names) != NULL)
+        return true;
+    const char *objection = objection_to(v, key, variable, value);
+    if (objection != NULL)
+        return FAILURE(&v->refusal, false, "the key %s %s", cli_quote_key(key).text, objection);
+    variable[name.len] = '=';
+    if (value.len > 0)
+        memcpy(variable + name.len + 1, value.data, value.len);
+    if (v->count == v->capacity)
+        v->items = (char **)arena_grow(&v->arena, (void *)v->items, sizeof *v->items, &v->capacity);
+    CHECK(v->items != NULL && tsearch(variable, &v->by_name, compare_names) != NULL);
+    v->items[v->count++] = variable;
+    return true;
+}
+
+/* A single key is named by its last part. */
+static struct bytes name_of(const struct cli_folder *folder, const struct cli_folder_item *item) {
+    const char *slash = strrchr(folder->place.path, '/');
+    if (!folder->place.is_key)
+        return item->name;
+    return bytes_of_text(slash != NULL ? slash + 1 : folder->place.path);
+}
+
+/* A key that is left out may be a misspelled variable, unless it is in a subfolder. */
+enum cli_exit cli_variables_add(struct cli_variables *v, const struct cli_folder *folder) {
+    size_t usable = 0, left_out = 0;
+    struct bytes example = {0};
+    for (size_t i = 0; i < folder->count; i++) {
+        const struct cli_folder_item *item = &folder->items[i];
+        const struct bytes name = name_of(folder, item);
+        const struct bytes key = cli_place_key(&folder->place, item->name, &v->arena);
+        if (env_is_name(name) && !add_variable(v, key, name, cli_text_bare_line(item->value)))
+            return CLI_EXIT_ERROR;
+        if (env_is_name(name))
+            usable++;
+        else if (name.len > 0 && memchr(name.data, '/', name.len) == NULL && left_out++ == 0)
+            example = key;
+    }
+    if (usable == 0)
+        return FAILURE(&v->refusal, CLI_EXIT_NOT_FOUND,
+                       "%s has no key that is named like a variable, with letters, digits and "
+                       "underscores",
+                       cli_quote_key(cli_place_path(&folder->place)).text);
+    if (left_out > 0)
+        cli_error("%s: left out %zu key%s not named like a variable, such as %s", v->command,
+                  left_out, left_out == 1 ? " that is" : "s that are", cli_quote_key(example).text);
+    return CLI_EXIT_OK;
+}
+
+enum cli_exit cli_variables_read(struct cli_variables *v, struct cli_caller *caller) {
+    enum cli_exit end = CLI_EXIT_OK;
+    if (v->revision == 0)
+        end = cli_folder_newest_revision(caller, v->command, v->names, v->name_count, &v->revision);
+    for (size_t i = v->name_count; end == CLI_EXIT_OK && i > 0; i--) {
+        struct cli_folder folder = {.command = v->command};
+        end = cli_folder_find(&folder, caller, bytes_of_text(v->names[i - 1]), v->revision);
+        if (end == CLI_EXIT_OK)
+            end = cli_variables_add(v, &folder);
+        arena_close(&folder.arena);
+    }
+    return end;
+}
+
+static void keep(void *node) {
+    (void)node; /* it is in the arena */
+}
+
+void cli_variables_close(struct cli_variables *v) {
+    tdestroy(v->by_name, keep);
+    arena_close(&v->arena);
+}
