@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`phalanx mirror`, alone and with `register` in front of a real HAProxy."""
 import csv
+import itertools
 import json
 import os
 import shutil
@@ -16,7 +17,9 @@ from support.keyed import OLD, Nodes, ask
 from support.mirrors import FILLER, files_in, write
 from support.pages import DIE_WITH_US, PYTHON
 from support.shell import ERROR, OK, UNAVAILABLE, Shell
-from support.story import require, wait_until
+from support.story import CLI, require, wait_until
+
+FEW, MANY = 110, 1010  # files that are synced one by one, and together
 
 
 @test
@@ -231,31 +234,52 @@ def a_prefix_means_the_folder_unless_it_ends_with_a_separator(story):
     expect(files_in(story.directory / "other") == {"secrets/password": "1"})
 
 
+def put_files(sh, count):
+    files = {f"filler/{number}": "x" for number in range(count)}
+    for names in itertools.zip_longest(*[iter(files)] * 100):
+        write(sh, *(f"put c/{name} x" for name in names if name))
+    return files
+
+
 @test
 def many_new_files_are_whole_after_a_power_cut(story):
-    sh, disk = Shell(story.server().start().address), story.disk(16)
-    write(sh, *(f"put c/{name} x" for name in FILLER))
-    sh.ok("mirror", "c/", str(disk.path / "out"), "-once", "-timeout", "60s")
-    with open(disk.path / "foreign", "w") as other:  # its sync commits the renames, but no other file's data
-        os.fsync(other.fileno())
-    disk.cut_power()
-    disk.restore_power()
-    expect(files_in(disk.path / "out").items() <= FILLER.items(), files_in(disk.path / "out"))
+    sh, disk = Shell(story.server().start().address), story.disk(32)
+    for count in FEW, MANY:
+        files, out = put_files(sh, count), disk.path / str(count)
+        sh.ok("mirror", "c/", str(out), "-once", "-timeout", "60s")
+        with open(disk.path / "foreign", "w") as other:  # its sync commits the renames, but no other file's data
+            os.fsync(other.fileno())
+        disk.cut_power()
+        disk.restore_power()
+        expect(files_in(out).items() <= files.items(), files_in(out))
 
 
 @test
 def many_deleted_files_stay_away_after_a_power_cut(story):
-    sh, disk = Shell(story.server().start().address), story.disk(16)
+    sh, disk = Shell(story.server().start().address), story.disk(32)
     mirror = "mirror", "c/", str(disk.path / "out"), "-once", "-timeout", "60s"
-    write(sh, "put c/kept x", *(f"put c/{name} x" for name in FILLER))
-    sh.ok(*mirror)
-    sh.ok("delete", "c/filler/", "-prefix")
-    expect(sh(*mirror, "-check", "false")[0] == ERROR)
-    for files, flags in (FILLER | {"kept": "x"}, ("-check", "true")), ({"kept": "x"}, ()):
-        disk.cut_power()
-        disk.restore_power()
-        expect(files_in(disk.path / "out") == files, files_in(disk.path / "out"))
-        sh.ok(*mirror, *flags)
+    write(sh, "put c/kept x")
+    for count in FEW, MANY:
+        deleted = put_files(sh, count)
+        sh.ok(*mirror)
+        sh.ok("delete", "c/filler/", "-prefix")
+        expect(sh(*mirror, "-check", "false")[0] == ERROR)
+        for files, flags in (deleted | {"kept": "x"}, ("-check", "true")), ({"kept": "x"}, ()):
+            disk.cut_power()
+            disk.restore_power()
+            expect(files_in(disk.path / "out") == files, files_in(disk.path / "out"))
+            sh.ok(*mirror, *flags)
+
+
+@test
+def only_a_large_update_syncs_the_whole_file_system(story):
+    sh, trace = Shell(story.server().start().address), story.directory / "trace"
+    for count in FEW, MANY:
+        put_files(sh, count)
+        subprocess.run([require("strace"), "-f", "--seccomp-bpf", "-e", "syncfs", "-o", trace, CLI, "mirror", "c/",
+                        story.directory / str(count), "-once", "-timeout", "60s", "-addr", sh.address],
+                       check=True, capture_output=True, env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"})
+        expect(("syncfs(" in trace.read_text()) == (count == MANY), count, trace.read_text())
 
 
 if __name__ == "__main__":

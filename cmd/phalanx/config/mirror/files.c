@@ -42,7 +42,7 @@ bool mirror_file_matches(int root, const char *name, uint64_t hash, struct stat 
 }
 
 bool mirror_file_write(int directory, const char *name, struct bytes content, int root,
-                       const char *like, bool syncs) {
+                       const char *like) {
     (void)unlinkat(directory, name, 0); /* a crash may have left it */
     int fd = openat(directory, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
     if (fd < 0)
@@ -53,12 +53,20 @@ bool mirror_file_write(int directory, const char *name, struct bytes content, in
         is_written = len > 0;
         done += (size_t)len;
     }
-    is_written = is_written && (!syncs || fsync(fd) == 0);
     return close(fd) == 0 && is_written;
+}
+
+bool mirror_file_sync(int directory, const char *name) {
+    int fd = openat(directory, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool is_synced = fsync(fd) == 0;
+    return close(fd) == 0 && is_synced;
 }
 
 bool mirror_file_replace(int state, const char *name, struct bytes content) {
     return mirror_file_matches(state, name, mirror_hash(content), &(struct stat){0}) ||
-           (mirror_file_write(state, ".new", content, -1, NULL, true) &&
-            renameat(state, ".new", state, name) == 0 && fsync(state) == 0);
+           (mirror_file_write(state, ".new", content, -1, NULL) &&
+            mirror_file_sync(state, ".new") && renameat(state, ".new", state, name) == 0 &&
+            fsync(state) == 0);
 }

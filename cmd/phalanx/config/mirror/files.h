@@ -10,7 +10,7 @@
 
 /* So many changes are synced one by one. More share one sync of the whole file system, which small
  * updates avoid because it also waits for the data of other programs. */
-#define MIRROR_SYNCS_MAX 32
+#define MIRROR_SYNCS_MAX 1000
 
 /* As unlinkat(), and durable if `syncs`. A name that is missing counts as removed. */
 bool mirror_remove(int root, const char *name, int flags, bool syncs);
@@ -22,7 +22,10 @@ bool mirror_file_matches(int root, const char *name, uint64_t hash, struct stat 
 
 /* Writes a new file, with the attributes of the file `like` below `root`; NULL: none. */
 bool mirror_file_write(int directory, const char *name, struct bytes content, int root,
-                       const char *like, bool syncs);
+                       const char *like);
+
+/* Makes the content of a file durable. */
+bool mirror_file_sync(int directory, const char *name);
 
 /* Atomically replaces a file of the state directory, unless it has this content already. */
 bool mirror_file_replace(int state, const char *name, struct bytes content);

@@ -163,7 +163,7 @@ static bool stage_file(struct mirror_tree *tree, char *name, struct bytes conten
     mirror_manifest_insert(&tree->wanted, &file);
     return file.staged == 0 ||
            mirror_file_write(tree->state, staged_name(staged, file.staged), content, tree->root,
-                             file.is_new ? NULL : name, file.staged <= MIRROR_SYNCS_MAX) ||
+                             file.is_new ? NULL : name) ||
            fail(tree, "write", name);
 }
 
@@ -396,11 +396,21 @@ static bool prepare_rollback(struct mirror_tree *tree) {
     return is_ready || fail(tree, "save the last good files of", "");
 }
 
+static bool sync_staged(const struct mirror_tree *tree) {
+    char staged[STAGED_NAME_BYTES];
+    if (tree->staged_count > MIRROR_SYNCS_MAX)
+        return syncfs(tree->state) == 0;
+    for (size_t number = 1; number <= tree->staged_count; number++)
+        if (!mirror_file_sync(tree->state, staged_name(staged, number)))
+            return false;
+    return true;
+}
+
 /* The reverse order lets a new a/b win over a. */
 bool mirror_tree_apply(struct mirror_tree *tree, bool is_trial) {
     const struct mirror_entry *stale = tree->stale.entries;
     /* Before any rename, or a power cut could leave a file without its content. */
-    if (tree->staged_count > MIRROR_SYNCS_MAX && syncfs(tree->state) != 0)
+    if (!sync_staged(tree))
         return fail(tree, "write", tree->state_name);
     for (size_t i = 0; i < tree->stale.count; i++)
         if (stale[i].hash != MIRROR_DIRECTORY &&
