@@ -6,7 +6,7 @@ import signal
 from support import expect, main, test
 from support.background import Background
 from support.scene import enable
-from support.shell import OK, Shell
+from support.shell import ERROR, OK, Shell
 from support.story import wait_until
 
 # The report outlives a stopped process.
@@ -64,8 +64,10 @@ def a_mirror_without_its_permission_is_behind(story):
     enable(server.client(), *role("web", "c", ".phalanx-mirrors"), *role("monitor", ".phalanx-mirrors"))
     Background(story, server.address, "mirror", "c/", "etc", *REPORT, "-hostname", "web", "-user", "web:p")
     wait_until(lambda: states_of(sh, *root) == {"web": "loaded"}, 30, "the report")
-    status, _, errors = sh("mirrors", "-hosts", "web", "-user", "monitor:p")
-    expect(status == OK and b"cannot tell whether the mirrors of c/ are behind" in errors, errors)
+    for flags, expected in ((), OK), (("-hosts", "web"), ERROR):
+        status, _, errors = sh("mirrors", *flags, "-user", "monitor:p")
+        expect(status == expected and b"cannot tell whether the mirrors of c/ are behind" in errors, status, errors)
+    sh.ok("mirrors", "-hosts", "web", "-user", "web:p")
     sh.ok("role", "revoke-permission", "web", ".phalanx-mirrors/", "-prefix", *root)
     sh.ok("put", "c/a", "2", *root)
     expect(states_of(sh, *root) == {"web": "behind"}, states_of(sh, *root))

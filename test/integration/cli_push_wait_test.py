@@ -137,6 +137,35 @@ def hosts_are_required_by_name(story):
 
 
 @test
+def a_stopped_mirror_fails_the_wait_although_its_host_runs_another(story):
+    fleet = Fleet(story)
+    fleet.edit({"x/a": "0", "y/a": "0"})
+    mirrors = {name: Background(story, fleet.address, "mirror", f"c/{name[1]}/", name, "-report",
+                                "-hostname", f"web-{name[0]}") for name in ("1x", "1y", "2x", "2y")}
+    wait_until(lambda: fleet.ok("mirrors").count(b"loaded") == 4, 60, "four reports")
+    fleet.push(OK, "-hosts", "web-1,web-2")
+    for name, reason in ("2y", "web-2 reports fewer mirrors than web-1"), ("1y", "no host reports a mirror of y/a"):
+        mirrors[name].terminate()
+        mirrors[name].wait(60)
+        said = fleet.push(ERROR, "-hosts", "web-1,web-2")
+        expect(reason in said and "push each mirrored folder by itself" in said and "hosts loaded" not in said, said)
+        expect(fleet("push", str(fleet.folder / "x"), "c/x", "-wait", "1m", "-hosts", "web-1,web-2")[0] == OK)
+        if name == "2y":
+            fleet.fails(ERROR, "mirrors", "c", "-hosts", "2", says=[reason, "check each mirrored folder by itself"])
+            fleet.ok("mirrors", "c/x", "-hosts", "2")
+
+
+@test
+def hosts_may_mirror_different_subfolders(story):
+    fleet = Fleet(story)
+    fleet.edit({"canary/a": "0", "main/a": "0"})
+    fleet.host("web-1", prefix="c/canary/")
+    fleet.host("web-2", prefix="c/main/")
+    fleet.push(OK, "-hosts", "web-1,web-2")
+    fleet.ok("mirrors", "c", "-hosts", "web-1,web-2")
+
+
+@test
 def a_host_with_two_mirrors_counts_once(story):
     fleet = Fleet(story)
     for host, part in "1x", "1y", "2x", "2y":
@@ -144,9 +173,9 @@ def a_host_with_two_mirrors_counts_once(story):
                    "-check", f"! grep -s {host} {host}{part}/a")
     wait_until(lambda: fleet.ok("mirrors").count(b"loaded") == 4, 60, "four reports")
     said = fleet.push(OK, "-hosts", 2)
-    expect("2 of 2 hosts" in said and "push each mirrored folder by itself" in said, said)
+    expect("2 of 2 hosts" in said and "by itself" not in said, said)
     expect("only 2 of the 4" in fleet.push(GAVE_UP, "-wait", 0, "-hosts", 4))
-    expect(b"each mirrored folder by itself" in fleet("mirrors", "c", "-hosts", "2")[2])
+    fleet.ok("mirrors", "c", "-hosts", "2")
     fleet.edit({"x/a": "0", "y/a": "2"})
     expect("1 of 2 hosts have not" in fleet.push(ERROR))
     for command in ("push", str(fleet.folder / "x"), "c/x", "-wait", "1m"), ("mirrors", "c/x"):

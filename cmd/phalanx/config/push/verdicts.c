@@ -1,5 +1,6 @@
 #include "phalanx/config/push/verdicts.h"
 
+#include "base/prefix.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/mirrors/tally.h"
 
@@ -66,17 +67,49 @@ void push_print_verdict(const struct push_rollout *r, const struct mirror_host *
 
 /* ---- The summary ----------------------------------------------------------------------------- */
 
-/* A stopped mirror leaves no report, so nothing shows which subfolders a host should mirror. */
-static void warn_of_subfolders(const struct push_rollout *r) {
-    const char *prefix = r->pushed->target.path;
+static bool has_mirror_of_subfolder(const struct push_rollout *r) {
+    for (size_t i = 0; i < r->all.count; i++)
+        if (!r->all.hosts[i]->is_ignored && r->all.hosts[i]->prefix.len > r->pushed->target.len)
+            return true;
+    return false;
+}
+
+/* `name` is relative to the target. */
+static bool is_mirrored(const struct push_rollout *r, struct bytes name) {
+    const size_t len = r->pushed->target.len;
     for (size_t i = 0; i < r->all.count; i++) {
-        if (r->all.hosts[i]->is_ignored || r->all.hosts[i]->prefix.len <= strlen(prefix))
-            continue;
-        cli_error("%s: warning: hosts mirror subfolders of %s, and -hosts misses a stopped "
-                  "mirror if its host runs another one; %s each mirrored folder by itself",
-                  r->command, prefix, r->command);
-        return;
+        const struct mirror_host *host = r->all.hosts[i];
+        const struct bytes prefix = host->prefix;
+        if (!host->is_ignored &&
+            (prefix.len <= len || has_prefix(name, bytes_of(prefix.data + len, prefix.len - len))))
+            return true;
     }
+    return false;
+}
+
+/* A stopped mirror leaves no report, so -hosts alone does not miss it while its host mirrors
+ * another subfolder. Says so on stderr if the reports suggest such a mirror. */
+static bool may_lack_a_mirror(const struct push_rollout *r, const struct mirror_tally *tally,
+                              const char *preface) {
+    const struct cli_folder *source = r->pushed->source;
+    if (!(r->flags->given & CLI_FLAG_BIT(CLI_FLAG_HOSTS)) || !has_mirror_of_subfolder(r))
+        return false;
+    if (tally->lesser_host != NULL) {
+        mirror_explain_lesser_host(tally, preface, r->command);
+        return true;
+    }
+    for (size_t i = 0; i < source->count; i++) {
+        const struct cli_folder_item *item = &source->items[i];
+        if (item->omission || !memchr(item->name.data, '/', item->name.len) ||
+            is_mirrored(r, item->name))
+            continue;
+        (void)fprintf(stderr, "phalanx: %s no host reports a mirror of ", preface);
+        cli_print_escaped(stderr, item->name);
+        (void)fprintf(stderr, ", so one may have stopped; %s each mirrored folder by itself\n",
+                      r->command);
+        return true;
+    }
+    return false;
 }
 
 static void print_success(const struct push_rollout *r, size_t host_count) {
@@ -108,9 +141,9 @@ enum cli_exit push_conclude(const struct push_rollout *r) {
     size_t expected = tally.total + tally.missing;
     char stored_but[64];
     (void)snprintf(stored_but, sizeof stored_but, "%s: the keys are stored, but", r->command);
-    if (flags->given & CLI_FLAG_BIT(CLI_FLAG_HOSTS))
-        warn_of_subfolders(r);
     if (tally.loaded == expected) {
+        if (may_lack_a_mirror(r, &tally, stored_but))
+            return CLI_EXIT_ERROR;
         if (!flags->is_json)
             print_success(r, expected);
         return CLI_EXIT_OK;

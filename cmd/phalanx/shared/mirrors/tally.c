@@ -8,8 +8,9 @@
 enum outcome { FAILED, UNKNOWN, PENDING, LOADED }; /* the worst first */
 
 struct entry {
-    struct bytes name;
+    const struct mirror_host *host;
     enum outcome outcome;
+    size_t report_count; /* of its host */
 };
 
 static enum outcome outcome_of(enum mirror_state verdict) {
@@ -22,8 +23,34 @@ static enum outcome outcome_of(enum mirror_state verdict) {
 
 static int by_name_and_outcome(const void *first, const void *second) {
     const struct entry *a = first, *b = second;
-    int order = bytes_compare(a->name, b->name);
+    int order = bytes_compare(a->host->name, b->host->name);
     return order != 0 ? order : (int)a->outcome - (int)b->outcome;
+}
+
+static int by_folder_and_report_count(const void *first, const void *second) {
+    const struct entry *a = first, *b = second;
+    int order = bytes_compare(a->host->prefix, b->host->prefix);
+    return order != 0 ? order
+                      : (a->report_count > b->report_count) - (a->report_count < b->report_count);
+}
+
+/* The entries are sorted by name, and are left in another order. */
+static void find_lesser_host(struct mirror_tally *tally, struct entry *entries, size_t count) {
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && bytes_equal(entries[end].host->name, entries[first].host->name))
+            end++;
+        for (size_t i = first; i < end; i++)
+            entries[i].report_count = end - first;
+    }
+    qsort(entries, count, sizeof *entries, by_folder_and_report_count);
+    for (size_t i = 1; i < count && tally->lesser_host == NULL; i++) {
+        const struct entry *lesser = &entries[i - 1], *greater = &entries[i];
+        if (bytes_equal(lesser->host->prefix, greater->host->prefix) &&
+            lesser->report_count < greater->report_count) {
+            tally->lesser_host = lesser->host;
+            tally->greater_host = greater->host;
+        }
+    }
 }
 
 static void add_host(struct mirror_tally *tally, enum outcome outcome) {
@@ -57,17 +84,17 @@ struct mirror_tally mirror_tally(const struct mirror_hosts *all, const struct cl
     for (size_t i = 0; i < all->count; i++) {
         const struct mirror_host *host = all->hosts[i];
         if (!host->is_ignored)
-            entries[count++] = (struct entry){host->name, outcome_of(host->verdict)};
+            entries[count++] = (struct entry){host, .outcome = outcome_of(host->verdict)};
     }
     qsort(entries, count, sizeof *entries, by_name_and_outcome);
     for (size_t i = 0; i < count; i++) {
         tally.has_undecided_mirror |=
             entries[i].outcome == PENDING || entries[i].outcome == UNKNOWN;
-        if (i == 0 || !bytes_equal(entries[i - 1].name, entries[i].name))
+        if (i == 0 || !bytes_equal(entries[i - 1].host->name, entries[i].host->name))
             add_host(&tally, entries[i].outcome);
     }
+    find_lesser_host(&tally, entries, count);
     free(entries);
-    tally.has_host_with_several_mirrors = count > tally.total;
     tally.missing = count_missing(all, flags, tally.total);
     return tally;
 }
@@ -109,4 +136,16 @@ void mirror_explain_missing(const struct mirror_hosts *all, const struct cli_fla
         cli_print_escaped(stderr, host.name);
     }
     (void)fprintf(stderr, "; check that they run `phalanx mirror -report` for %s\n", prefix);
+}
+
+void mirror_explain_lesser_host(const struct mirror_tally *tally, const char *preface,
+                                const char *verb) {
+    (void)fprintf(stderr, "phalanx: %s ", preface);
+    cli_print_escaped(stderr, tally->lesser_host->name);
+    (void)fputs(" reports fewer mirrors than ", stderr);
+    cli_print_escaped(stderr, tally->greater_host->name);
+    (void)fprintf(stderr,
+                  ", so one of them may have stopped; %s each mirrored folder by itself, or give "
+                  "each mirror its own -hostname\n",
+                  verb);
 }

@@ -13,7 +13,10 @@ struct mirror_tally {
     size_t failed;
     size_t missing;            /* required hosts that have no report */
     bool has_undecided_mirror; /* pending or unknown, even if its host has failed */
-    bool has_host_with_several_mirrors;
+    /* A stopped mirror leaves no report. Its only trace is a host that has fewer reports than
+     * another host of the same folder. NULL: there is no such pair. */
+    const struct mirror_host *lesser_host;
+    const struct mirror_host *greater_host;
 };
 
 struct mirror_tally mirror_tally(const struct mirror_hosts *all, const struct cli_flags *flags);
@@ -26,5 +29,10 @@ bool mirror_next_missing(const struct mirror_hosts *all, const char **names,
 /* Says on stderr, after `preface`, which or how many of the required hosts have no report. */
 void mirror_explain_missing(const struct mirror_hosts *all, const struct cli_flags *flags,
                             const char *preface, const char *prefix);
+
+/* Says on stderr, after `preface`, that a mirror of `lesser_host` may have stopped. `verb` is what
+ * the user can do with each folder instead. */
+void mirror_explain_lesser_host(const struct mirror_tally *tally, const char *preface,
+                                const char *verb);
 
 #endif
