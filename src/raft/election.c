@@ -50,6 +50,8 @@ static void begin_term(struct raft *r) {
         r->matched_index = r->status.commit_index;
     r->acked_index = 0;
     r->heard_round = 0;
+    r->is_successor = false;
+    r->early_pre_vote.from = 0;
     r->owes_ack = false;
     raft__deferred_drop(r);
 }
@@ -303,6 +305,7 @@ static bool stands_back(struct raft *r) {
 
 static void other_timeout(struct raft *r) {
     raft__lease_ask(r);
+    raft__early_pre_vote_answer(r);
     if (r->now_ms < r->election_deadline_ms)
         return;
     r->status.campaign_reason = r->has_lost_leader ? RAFT_CAMPAIGN_LOST : RAFT_CAMPAIGN_SILENCE;

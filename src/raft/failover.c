@@ -1,10 +1,11 @@
 /* When the followers of a failed leader campaign. Random timeouts (thesis 3.4) take up to two
- * election timeouts, and as long again after a split vote. So the first attempts are ranked: the
- * voters take turns in the order of their identities, from the moment at which they may vote.
+ * election timeouts, and as long again after a split vote. So the first attempts are ranked. The
+ * successor that the leader has named is first, at the moment at which it may vote. The other voters
+ * then take turns in the order of their identities.
  *
  *     the leader                       the turns begin
  *     is not heard                     an election timeout after its last message
- *     has lost its connection          when its lease is surely over
+ *     has lost its connection          at once, or when the lease that it asked for is surely over
  *     announces that it stepped down   at once
  *
  * If that elects nobody, the timeouts are random again. */
@@ -18,21 +19,39 @@
 #define REPEAT_SHARE 3
 #define SPLIT_SHARE 6
 
-/* How many of the other voters campaign before this one, without the leader. */
-static uint64_t voters_before(const struct raft *r) {
+/* How many of the other voters campaign before this one, without the leader and `skipped`. */
+static uint64_t voters_before(const struct raft *r, raft_id skipped) {
     uint64_t count = 0;
     for (size_t i = 0; i < r->configuration.count; i++) {
         const struct raft_member *member = &r->configuration.members[i];
         count += member->rights != RAFT_LEARNER && member->id != r->status.leader &&
-                 member->id < r->self;
+                 member->id != skipped && member->id < r->self;
     }
     return count;
 }
 
-uint64_t raft__turn_at_ms(const struct raft *r) {
+static uint64_t turn_delay_ms(const struct raft *r, raft_id skipped) {
     uint64_t timeout_ms = r->election_timeout_ms;
-    return r->sticky_until_ms + timeout_ms / MARGIN_SHARE +
-           voters_before(r) * timeout_ms / TURN_SHARE;
+    return timeout_ms / MARGIN_SHARE + voters_before(r, skipped) * timeout_ms / TURN_SHARE;
+}
+
+/* The successor needs no margin, because voters keep a pre-vote that comes too early. */
+uint64_t raft__turn_at_ms(const struct raft *r) {
+    return r->sticky_until_ms + (r->is_successor ? 0 : turn_delay_ms(r, 0));
+}
+
+static bool can_succeed(const struct raft *r, raft_id id) {
+    const struct raft_progress *peer = raft__peer(r, id);
+    return peer && raft__can_lead(r, peer);
+}
+
+/* The name changes only for a reason: a leader that fails during a change leaves two successors,
+ * which may split the vote. */
+void raft__successor_name(struct raft *r) {
+    if (can_succeed(r, r->plans.successor))
+        r->successor = r->plans.successor;
+    else if (!can_succeed(r, r->successor))
+        r->successor = raft_successor(r);
 }
 
 /* Schedules a second pre-vote, because voters that heard the leader later ignore the first. */
@@ -47,6 +66,15 @@ void raft__turn_yield(struct raft *r, raft_id candidate) {
     if (r->status.leader != 0 && r->status.leader != candidate &&
         r->election_deadline_ms < until_ms)
         r->election_deadline_ms = until_ms;
+}
+
+/* A candidate whose log is behind may not win, so this node does not wait out that candidate's turn.
+ * Nor does it wait for a random timeout, if its own turn came before the others could vote. That
+ * does not hold for the former leader, nor once an election has begun. */
+void raft__turn_claim(struct raft *r, raft_id candidate) {
+    if (r->hard.vote != r->self && r->hard.term == raft__log_last_term(&r->log))
+        r->election_deadline_ms =
+            earliest(r->election_deadline_ms, r->now_ms + turn_delay_ms(r, candidate));
 }
 
 /* If neither of two candidates in a term wins, the candidate with the lower ID retries early. */
@@ -65,11 +93,14 @@ bool raft__is_unanswered(const struct raft *r) {
            r->full_round_at_ms > heard_at_ms;
 }
 
-/* The leader's lease counts from when it first sent a round, and from no other message. */
-void raft__round_heard(struct raft *r, uint64_t round) {
-    if (round <= r->heard_round)
+/* The leader's lease counts from when it first sent a round, and from no other message. A round
+ * that needs no lease does not end the promise for an earlier one: read leases may rest on it. */
+void raft__round_heard(struct raft *r, const struct raft_message *m) {
+    if (m->heartbeat.needs_no_lease && PLANTED(promise_ends_with_rule))
+        r->leased_until_ms = 0;
+    if (m->heartbeat.needs_no_lease || m->heartbeat.round <= r->heard_round)
         return;
-    r->heard_round = round;
+    r->heard_round = m->heartbeat.round;
     r->leased_until_ms = r->now_ms + RAFT_LEASE_ROOM * raft__lease_ms(r->election_timeout_ms);
 }
 

@@ -169,6 +169,7 @@ static enum status step(struct raft *r, const struct raft_event *event) {
     case RAFT_EVENT_SNAPSHOT_SENT: raft__snapshot_sent(r, event); return STATUS_OK;
     case RAFT_EVENT_INSTALLED: return raft__installed(r, event);
     case RAFT_EVENT_HOLDERS: take_holders(r, event); return STATUS_OK;
+    case RAFT_EVENT_PLANS: r->plans = event->plans; return STATUS_OK;
     case RAFT_EVENT_STOP:
         r->is_stopping = true;
         raft__lease_give_back(r);
@@ -251,7 +252,7 @@ bool raft_has_work(const struct raft *r) {
 }
 
 uint64_t raft_deadline_ms(const struct raft *r) {
-    uint64_t deadline = r->election_deadline_ms;
+    uint64_t deadline = earliest(r->election_deadline_ms, raft__early_pre_vote_ms(r));
     if (r->status.role == RAFT_LEADER)
         deadline = earliest(r->heartbeat_deadline_ms, raft__grants_deadline_ms(r));
     deadline = earliest(deadline, raft__lease_ask_ms(r));

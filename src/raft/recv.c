@@ -35,7 +35,6 @@ static void answer_stale(struct raft *r, const struct raft_message *m) {
     } else if (m->kind == RAFT_HEARTBEAT) {
         answer = raft__message(r, RAFT_HEARTBEAT_ANSWER, m->from);
         answer.heartbeat_answer.round = m->heartbeat.round;
-        answer.heartbeat_answer.election_timeout_ms = r->election_timeout_ms;
         raft__send(r, &answer);
     } else if (m->kind == RAFT_VOTE) {
         answer = raft__message(r, RAFT_VOTE_ANSWER, m->from);

@@ -10,6 +10,8 @@ void raft__follow(struct raft *r, raft_id leader) {
     r->sticky_until_ms = r->now_ms + r->election_timeout_ms;
     r->short_timeouts = 0;
     r->has_lost_leader = false;
+    if (!PLANTED(pre_vote_outlives_leader))
+        r->early_pre_vote.from = 0;
     r->election_deadline_ms = raft__turn_at_ms(r);
 }
 

@@ -1,16 +1,18 @@
 #include "raft/internal.h"
 
-/* The answer goes out at once. It promises that this node stays silent, and says nothing of its
- * disk. */
+/* The answer goes out at once. It says nothing of this node's disk. The timeout that it declares is
+ * the promise to stay silent, so no lease can rest on an answer without one. */
 enum status raft__recv_heartbeat(struct raft *r, const struct raft_message *m) {
     if (r->status.role == RAFT_LEADER)
         return STATUS_INVALID;
+    r->is_successor = m->heartbeat.is_successor;
     raft__follow(r, m->from);
-    raft__round_heard(r, m->heartbeat.round);
+    raft__round_heard(r, m);
     raft__lease_offered(r, m);
     struct raft_message answer = raft__message(r, RAFT_HEARTBEAT_ANSWER, m->from);
     answer.heartbeat_answer.round = m->heartbeat.round;
-    answer.heartbeat_answer.election_timeout_ms = r->election_timeout_ms;
+    if (!m->heartbeat.needs_no_lease || PLANTED(lease_without_promise))
+        answer.heartbeat_answer.election_timeout_ms = r->election_timeout_ms;
     answer.heartbeat_answer.fitness = raft__fitness(r);
     raft__send(r, &answer);
     /* The leader sends no higher commit index than this node acknowledged to it in this term. Those

@@ -11,16 +11,45 @@ static bool is_up_to_date(const struct raft *r, const struct raft_message *m) {
     return m->vote.last_index >= r->log.last_index;
 }
 
+static bool would_grant(const struct raft *r, const struct raft_message *pre_vote) {
+    return pre_vote->term > r->hard.term && is_up_to_date(r, pre_vote);
+}
+
+/* Voters lose their leader at different moments. One that may not vote yet keeps the first pre-vote
+ * that it would grant, until it hears the leader again. */
+static void keep(struct raft *r, const struct raft_message *pre_vote) {
+    if (r->status.role == RAFT_FOLLOWER && r->early_pre_vote.from == 0 && would_grant(r, pre_vote))
+        r->early_pre_vote = *pre_vote;
+}
+
+uint64_t raft__early_pre_vote_ms(const struct raft *r) {
+    if (r->early_pre_vote.from == 0)
+        return UINT64_MAX;
+    return r->sticky_until_ms > r->silent_until_ms ? r->sticky_until_ms : r->silent_until_ms;
+}
+
+void raft__early_pre_vote_answer(struct raft *r) {
+    if (r->now_ms < raft__early_pre_vote_ms(r))
+        return;
+    const struct raft_message pre_vote = r->early_pre_vote;
+    r->early_pre_vote.from = 0;
+    raft__recv_pre_vote(r, &pre_vote);
+}
+
 /* "[A server] would be willing to grant the candidate its vote" (9.6): nothing is promised. */
 void raft__recv_pre_vote(struct raft *r, const struct raft_message *m) {
     raft__leader_resigns(r, m);
-    if (raft__is_sticky(r) || !raft__may_elect(r, false))
+    if (raft__is_sticky(r) || !raft__may_elect(r, false)) {
+        keep(r, m);
         return;
+    }
     struct raft_message answer = raft__message(r, RAFT_PRE_VOTE_ANSWER, m->from);
-    answer.vote_answer.is_granted = m->term > r->hard.term && is_up_to_date(r, m);
+    answer.vote_answer.is_granted = would_grant(r, m);
     if (answer.vote_answer.is_granted) {
         answer.term = m->term;
         raft__turn_yield(r, m->from);
+    } else if (!is_up_to_date(r, m)) {
+        raft__turn_claim(r, m->from);
     }
     raft__send(r, &answer);
 }

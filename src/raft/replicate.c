@@ -45,6 +45,8 @@ void raft__heartbeat_send(struct raft *r, struct raft_progress *peer) {
     bool may_name = commit < peer->match_index || PLANTED(commit_unmatched);
     m.heartbeat.commit_index = may_name ? commit : peer->match_index;
     m.heartbeat.offers_lease = raft__offers_lease(r, peer->id);
+    m.heartbeat.is_successor = peer->id == r->successor;
+    m.heartbeat.needs_no_lease = r->plans.needs_no_lease || !r->has_lease_reads;
     raft__trip_sent(&peer->trip, r->round, r->now_ms);
     raft__send(r, &m);
 }
@@ -52,6 +54,7 @@ void raft__heartbeat_send(struct raft *r, struct raft_progress *peer) {
 void raft__round_send(struct raft *r) {
     CHECK(r->status.role == RAFT_LEADER);
     r->wants_round = false;
+    raft__successor_name(r);
     if (!raft__is_unanswered(r)) {
         raft__round_begin(r);
         r->full_round_at_ms = r->now_ms;

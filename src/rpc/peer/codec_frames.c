@@ -153,6 +153,8 @@ static void map_heartbeat(struct rpc__map *m, phalanx_v1_Heartbeat *message,
     RPC__MAP(Heartbeat, round, raft->heartbeat.round);
     RPC__MAP_NUMBER(Heartbeat, commit_index, raft->heartbeat.commit_index);
     RPC__MAP(Heartbeat, offers_lease, raft->heartbeat.offers_lease);
+    RPC__MAP(Heartbeat, needs_no_lease, raft->heartbeat.needs_no_lease);
+    RPC__MAP(Heartbeat, is_successor, raft->heartbeat.is_successor);
 }
 
 static void map_heartbeat_answer(struct rpc__map *m, phalanx_v1_HeartbeatAnswer *message,
