@@ -34,7 +34,8 @@ static bool parse_rfc_3339(const char *text, uint64_t *ret_at_ms) {
 
 bool backup_parse_time(const char *text, uint64_t now_ms, uint64_t *ret_at_ms) {
     uint64_t ago_ns = 0;
-    if (strcmp(text, "now") != 0 && !timespan_parse_before(text, "ago", TIMESPAN_EXTENDED, &ago_ns))
+    if (strcmp(text, "now") != 0 && !timespan_parse(text, TIMESPAN_EXTENDED, &ago_ns) &&
+        !timespan_parse_before(text, "ago", TIMESPAN_EXTENDED, &ago_ns))
         return parse_rfc_3339(text, ret_at_ms);
     uint64_t ago_ms = ago_ns / TIMESPAN_MILLISECOND_NS;
     if (ago_ms >= now_ms)

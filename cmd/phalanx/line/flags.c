@@ -205,7 +205,7 @@ static const char *set_source_user(struct cli_flags *flags, const char *text) {
 static const char *parse_past(const char *text, uint64_t *ret_at_ms) {
     uint64_t now_ms = clock_unix_ms();
     if (!backup_parse_time(text, now_ms, ret_at_ms))
-        return "RFC 3339 with a zone, such as 2026-05-01T12:00:00Z, or like \"10m ago\"";
+        return "RFC 3339 with a zone, such as 2026-05-01T12:00:00Z, or like 1h or \"10m ago\"";
     return *ret_at_ms <= now_ms + CLOCK_SKEW_MS ? NULL : "in the past, not in the future";
 }
 
@@ -217,12 +217,8 @@ static const char *set_before(struct cli_flags *flags, const char *text) {
     return parse_past(text, &flags->before_at_ms);
 }
 
-/* The word "ago" may be left out, as in `docker logs --since 1h`. */
 static const char *set_since(struct cli_flags *flags, const char *text) {
-    char ago[64];
-    (void)snprintf(ago, sizeof ago, "%s ago", text);
-    return parse_past(ago, &flags->since_at_ms) == NULL ? NULL
-                                                        : parse_past(text, &flags->since_at_ms);
+    return parse_past(text, &flags->since_at_ms);
 }
 
 static const char *add_path_grant(struct cli_flags *flags, const char *text, bool may_write) {
@@ -413,7 +409,7 @@ static const struct {
     [CLI_FLAG_REVISION] = {{"revision", "N", NULL, "use the state at this revision"},
                            NUMBER(revision, "a revision, or 0: the newest")},
     [CLI_FLAG_TIME] = {{"time", "TIME", NULL,
-                        "use the state at this time: RFC 3339, or like \"10m ago\""},
+                        "use the state at this time: RFC 3339, or like 1h or \"10m ago\""},
                        .set = set_time},
     [CLI_FLAG_BEFORE] = {{"before", "TIME", NULL, "like -time, without the writes of that moment"},
                          .set = set_before},
