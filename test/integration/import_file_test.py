@@ -200,6 +200,23 @@ def a_repeated_batch_keeps_another_clients_write(story):
 
 
 @test
+def a_key_that_another_client_keeps_writing_is_stored_too(story):
+    sh = new_shell(story)
+    relay = Relay(story, sh.address, "Txn")
+
+    def write_first(send, _context):
+        sh.ok("put", "busy", "theirs")
+        relay.interfere = write_first
+        return send()
+
+    relay.interfere = write_first
+    expect(Shell(relay.address).ok("import", stdin=b"busy\tfile\nquiet\tfile\n") == b"2 keys\n")
+    revision = sh.json("get", "quiet")["mod_revision"]
+    stored = sh.json("get", "busy", "-rev", str(revision))
+    expect(stored["value"] == "file", stored)
+
+
+@test
 def a_user_who_may_only_write_can_import(story):
     sh = new_shell(story, BCRYPT_COST=4)
     for words in ("user add root:secret", "user grant root root", "user add ann:secret", "role add drop",

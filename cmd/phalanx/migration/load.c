@@ -143,19 +143,21 @@ static enum cli_exit find_revision(struct cli_load *load, const char *command) {
     return end == CLI_EXIT_OK ? cli_batch_check_cluster(load->batch, &response) : end;
 }
 
-/* Under a read rule, find_revision() may report an old revision. So a first failure without a lost
- * response only renews the revision. A key that is written all the time still cannot stall this. */
+/* The conditions only protect a repetition, so only a lost response may drop a put. If they fail
+ * without one, nothing was applied, and the puts are sent once without them. That happens beside a
+ * busy key, or after a read rule has given find_revision() an old revision. */
 static enum cli_exit commit_guarded(struct cli_load *load, const char *command) {
     struct cli_batch *batch = load->batch;
     enum cli_exit end = batch->revision > 0 ? CLI_EXIT_OK : find_revision(load, command);
-    for (bool is_first = true; end == CLI_EXIT_OK && load->put_count > 0; is_first = false) {
+    while (end == CLI_EXIT_OK && load->put_count > 0) {
         int64_t since = batch->revision;
         bool is_applied;
         end = commit_if_unchanged(load, command, since, &is_applied);
         if (end != CLI_EXIT_OK || is_applied)
             return end;
-        if (!is_first || cli_caller_was_retried(batch->caller))
-            end = drop_written(load, command, since);
+        if (!cli_caller_was_retried(batch->caller))
+            return commit_once(load, command);
+        end = drop_written(load, command, since);
     }
     return end;
 }
