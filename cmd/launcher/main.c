@@ -2,7 +2,7 @@
  *
  * The archive brings all its shared libraries, the C library and its loader included. An ELF file
  * can name its loader only by an absolute path, so this program finds the archive and calls the
- * loader itself. It needs no shell, /proc or /etc, and it keeps the process ID.
+ * loader itself. It needs no shell, /proc or /etc, and it keeps the process ID and the environment.
  *
  *   bin/NAME                  this program
  *   lib/phalanx/NAME          the real program, beside the libraries
@@ -36,18 +36,6 @@ static void bundled_path(const char *self, const char *folder, const char *name,
     }
 }
 
-/* The bundled OpenSSL does not know where this distribution keeps its CA bundle. */
-static void find_ca_bundle(void) {
-    static const char *const paths[] = {"/etc/ssl/certs/ca-certificates.crt",
-                                        "/etc/pki/tls/certs/ca-bundle.crt",
-                                        "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
-                                        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"};
-    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
-        if (access(paths[i], R_OK) == 0)
-            (void)setenv("SSL_CERT_FILE", paths[i], false); /* if this fails, no CA is trusted */
-    }
-}
-
 int main(int argc, char **argv) {
     char self[PATH_MAX], loader[PATH_MAX], libraries[PATH_MAX], program[PATH_MAX];
     const char *called = (const char *)getauxval(AT_EXECFN);
@@ -60,7 +48,6 @@ int main(int argc, char **argv) {
     bundled_path(self, "loader/", LAUNCHED_PROGRAM, loader);
     bundled_path(self, "", "", libraries);
     bundled_path(self, "", LAUNCHED_PROGRAM, program);
-    find_ca_bundle();
 
     /* A server restarts itself through argv[0], with the arguments that it was given. */
     const char *const start[] = {loader,    "--inhibit-cache", "--library-path",

@@ -1,1 +1,1 @@
-phalanx_room(backup ROOMS runtime store kv raft ground PRIVATE crypto curl expat json-c sodium zstd)
+phalanx_room(backup ROOMS runtime store kv raft pki ground PRIVATE crypto curl expat json-c sodium zstd)

@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "os/text_file.h"
+#include "pki/pem.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -148,7 +149,7 @@ enum status backup__read_bucket(const char *path, struct backup_bucket *ret_buck
     if (!consists_of(ret_bucket->region, UNRESERVED))
         return FAILURE(failure, STATUS_INVALID, "AWS_REGION must be a name such as us-east-1");
     if (!read_variable("AWS_CA_BUNDLE", ret_bucket->ca_file))
-        read_variable("SSL_CERT_FILE", ret_bucket->ca_file);
+        set_value(ret_bucket->ca_file, pem_system_bundle());
     return find_url(name, ret_bucket, failure);
 }
 

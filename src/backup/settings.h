@@ -13,8 +13,8 @@ struct backup_bucket {
     char url[2 * BACKUP_VALUE_BYTES_MAX];  /* without a final slash */
     char prefix[BACKUP_URL_BYTES_MAX + 1]; /* with a final slash, or empty */
     char region[BACKUP_VALUE_BYTES_MAX];
-    char ca_file[BACKUP_VALUE_BYTES_MAX]; /* empty: libcurl's default */
-    char sse[BACKUP_VALUE_BYTES_MAX];     /* this and `kms_key_id` are empty for bucket defaults */
+    char ca_file[BACKUP_VALUE_BYTES_MAX];
+    char sse[BACKUP_VALUE_BYTES_MAX]; /* this and `kms_key_id` are empty for bucket defaults */
     char kms_key_id[BACKUP_VALUE_BYTES_MAX];
 };
 

@@ -1,1 +1,1 @@
-phalanx_room(monitor ROOMS findings health ground PRIVATE curl)
+phalanx_room(monitor ROOMS findings health pki ground PRIVATE curl)

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "monitor/monitor.h"
 #include "monitor/receipt.h"
+#include "pki/pem.h"
 #include "version.h"
 
 #include <curl/curl.h>
@@ -57,7 +58,6 @@ static size_t read_body(char *data, size_t size, size_t count, void *context) {
 
 /* Redirects are not followed, because one to a login page would look like a success. */
 static CURL *prepare(const char *url, struct body *body) {
-    const char *ca_file = getenv("SSL_CERT_FILE"); /* the release's launcher sets it */
     CURL *curl = curl_easy_init();
     CHECK(curl != NULL);
     curl_easy_setopt(curl, CURLOPT_URL, url);
@@ -68,8 +68,7 @@ static CURL *prepare(const char *url, struct body *body) {
     curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* a shutdown waits for no DNS lookup */
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, read_body);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, body);
-    if (ca_file && *ca_file)
-        curl_easy_setopt(curl, CURLOPT_CAINFO, ca_file);
+    curl_easy_setopt(curl, CURLOPT_CAINFO, pem_system_bundle());
     return curl;
 }
 

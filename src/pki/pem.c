@@ -33,9 +33,19 @@ const char *pem_shown(const char *source) {
     return may_be_key(source) && access(source, F_OK) != 0 ? "(hidden)" : source;
 }
 
+/* The release's own OpenSSL and libcurl do not know where a distribution keeps its bundle. */
 const char *pem_system_bundle(void) {
+    static const char *const paths[] = {"/etc/ssl/certs/ca-certificates.crt",
+                                        "/etc/pki/tls/certs/ca-bundle.crt",
+                                        "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
+                                        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"};
     const char *path = getenv(X509_get_default_cert_file_env());
-    return path != NULL && path[0] != '\0' ? path : X509_get_default_cert_file();
+    if (path != NULL && path[0] != '\0')
+        return path;
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
+        if (access(paths[i], R_OK) == 0)
+            return paths[i];
+    return X509_get_default_cert_file();
 }
 
 /* Environment files may also leave quotes around the text. */

@@ -50,19 +50,17 @@ def the_programs_ask_for_dev_urandom_where_it_is_missing(story):
 
 
 @test
-def the_launcher_finds_the_ca_bundle_of_each_distribution(story):
+def the_programs_find_the_ca_bundle_of_each_distribution(story):
+    """The error about an empty bundle names it."""
     root = story.directory / "root"
-    node = story.server(DATA_DIR="/data")
-    node.program = unpack(root) / "phalanx-server"
+    command = ["chroot", root, unpack(root) / "phalanx", "get", "key", "-addr", "https://127.0.0.1:1"]
     (root / "dev").mkdir()
     os.mknod(root / "dev/urandom", stat.S_IFCHR | 0o444, os.makedev(1, 9))
     for bundle in ("etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "etc/ssl/certs/ca-certificates.crt"):
         (root / bundle).parent.mkdir(parents=True)
         (root / bundle).touch()
-        node.start(under=["chroot", root])
-        environment = pathlib.Path(f"/proc/{node.process.pid}/environ").read_text().split("\0")
-        expect(f"SSL_CERT_FILE=/{bundle}" in environment, environment)
-        node.kill()
+        done = subprocess.run(command, capture_output=True, text=True, timeout=600, env={"PATH": os.environ["PATH"]})
+        expect(f"/{bundle}" in done.stderr, done)
 
 
 @test

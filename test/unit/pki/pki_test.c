@@ -231,10 +231,12 @@ static void the_environment_can_replace_the_systems_cas(void **state) {
     (void)state;
     setenv("SSL_CERT_FILE", "own.pem", true);
     assert_string_equal(pem_system_bundle(), "own.pem");
-    setenv("SSL_CERT_FILE", "", true);
-    assert_string_equal(pem_system_bundle(), X509_get_default_cert_file());
     unsetenv("SSL_CERT_FILE");
-    assert_string_equal(pem_system_bundle(), X509_get_default_cert_file());
+    const char *of_system = pem_system_bundle();
+    assert_true(of_system[0] == '/');
+    setenv("SSL_CERT_FILE", "", true);
+    assert_string_equal(pem_system_bundle(), of_system);
+    unsetenv("SSL_CERT_FILE");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, temporary_setup, temporary_teardown)
