@@ -25,6 +25,7 @@ from systemd_page import (
 BUCKET_URL = "s3://bucket/phalanx"
 CHANGE_PEERS = "Change hosts with PEERS"
 APPLICATION = "Give an application access"
+MOUNT_BACKUP = "mount --bind /srv/backup /srv/backup"
 KEYS_IN_FILES = "Keep the keys in files"
 ROTATE = "Rotate a key"
 HAPROXY = """listen phalanx
@@ -105,7 +106,11 @@ def the_cli_uses_the_keys_of_the_service_also_from_files(story):
 def a_cluster_without_a_bucket_restores_from_a_directory_and_starts_over(story):
     hosts = configured_hosts(story)
     install(hosts)
-    on_all(hosts, printed("Back up to a directory"))
+    on_all(hosts, f"mkdir -p /srv/backup; {MOUNT_BACKUP}\n" + printed("Back up to a directory"))
+    story.say("a host waits for the mount")
+    hosts[2].run("systemctl stop phalanx; umount /srv/backup; ! systemctl start phalanx")
+    hosts[2].run("journalctl -u phalanx | grep '/srv/backup is not a mountpoint'")
+    hosts[2].run(f"{MOUNT_BACKUP}; until systemctl is-active phalanx; do sleep 1; done")
     restore(hosts, "file:///srv/backup")
     expect_data(hosts)
     on_all(hosts, printed("Start over") + f"sed -i '/^BACKUP_URL=/s|$|/new|' {SETTINGS}")
