@@ -25,7 +25,7 @@ def recover_applies_a_backup_that_reaches_further(story):
     server.terminate()
     behind = shutil.copytree(server.data_dir, story.directory / "behind")
     put(server.start(), "archived").kill()
-    server.settings["BACKUP_URL"] = ""
+    del server.settings["BACKUP_URL"]
     server.start().put("key", "only logged")
     server.kill()
     expect(recover(story, archive, behind) == {"key": "archived"})

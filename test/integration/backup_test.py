@@ -112,7 +112,7 @@ def a_time_is_exact_or_gives_a_warning(story):
     wait_until_stored(server.start())
     while_idle = now()
     put(server, "second").terminate()
-    server.settings["BACKUP_URL"] = ""
+    del server.settings["BACKUP_URL"]
     server.start().put("key", "third")
     before_upload = now()
     server.kill()
@@ -247,7 +247,7 @@ def a_gap_is_reported_and_a_new_base_follows(story):
     archive = Archive(story)
     server = put(start(story, archive, LOG_KEEP_ENTRIES=0, STATE_FLUSH_MS=50), "before")
     server.terminate()
-    server.settings["BACKUP_URL"] = ""
+    del server.settings["BACKUP_URL"]
     server.start().put("key", "in the gap")
     server.put("key", "after")
     server.wait_for_status(lambda status: status.revision == 4 and status.first_index > status.last_index)

@@ -44,13 +44,14 @@ def it_names_the_member_that_differs_and_works_without_a_quorum(story):
 
     clock.shift(-3600)
     c.terminate()
-    c.settings.update(ELECTION=10, BACKUP_URL=Archive(story).settings["BACKUP_URL"])
+    c.settings.update(ELECTION=10, HISTORY_MINUTES=60, BACKUP_URL=Archive(story).settings["BACKUP_URL"])
     c.start()
     found = wait_for_problems(story, c.address, {("clock", "b"), ("setting", "c")})
     expect("behind" in found["clock", "b"]["text"] and ("clock", "a") not in found, found)
     status, out, _ = story.cli("doctor", "-addr", f"{a.address},{b.address},{c.address}", "-timeout", "60s")
     expect(status == 1 and "warning: c has ELECTION=10, but a, b have ELECTION=50\n  action: set the same" in out, out)
     expect("warning: c has BACKUP_URL=file:" in out, out)
+    expect("warning: c has HISTORY_MINUTES=60, but a, b have HISTORY_MINUTES=(unset)" in out, out)
 
     b.kill()
     c.kill()

@@ -45,7 +45,7 @@ def agree(settings, **wanted):
 def without_flags_it_listens_where_etcd_does(story):
     settings, unequal = check(story)
     agree(settings, NODE_ID="default", DATA_DIR="default.etcd", GRPC_ADDR="localhost:2379,localhost:2380",
-          PEERS="", TICK_MS=100, HEARTBEAT=1, ELECTION=10, HISTORY_MINUTES=60, GRPC_KEEPALIVE_TIMEOUT_MS=20_000)
+          PEERS="", TICK_MS=100, HEARTBEAT=1, ELECTION=10, HISTORY_MINUTES="", GRPC_KEEPALIVE_TIMEOUT_MS=20_000)
     expect(unequal == [], unequal)
 
 

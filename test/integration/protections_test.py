@@ -5,7 +5,7 @@ import subprocess
 
 from support import expect, keyed, main, test
 from support.keyed import NEW, OLD, ask
-from support.story import SERVER, patient, wait_until
+from support.story import CLI, SERVER, patient, wait_until
 from support.tls import Authority
 
 DROPPED = "a protection of an earlier start is now off"
@@ -97,7 +97,8 @@ def an_empty_secret_refuses_the_start(story):
     node = story.server()
     with_files = ("CLUSTER_KEY", "GOSSIP_KEY", "BACKUP_KEY", "MONITOR_URL")
     files = [f"{name}_FILE" for name in with_files]
-    for name in (*with_files, *files, "INITIAL_ROOT_PASSWORD", "JWT_KEY", "TLS_KEY", "PEER_TLS_KEY", "PEER_DIAL_KEY"):
+    for name in (*with_files, *files, "INITIAL_ROOT_PASSWORD", "JWT_KEY", "TLS_KEY", "PEER_TLS_KEY", "PEER_DIAL_KEY",
+                 "BACKUP_URL"):
         done = run_server(node, **{name: ""})
         expect(done.returncode == 2 and f"{name} is empty" in done.stderr and "unset it" in done.stderr, done)
     for flags, value in (([], " \r"), ([], '""'), (["--check-config"], ""), (["--etcd"], ""),
@@ -111,6 +112,35 @@ def an_empty_secret_refuses_the_start(story):
     expect(not node.data_dir.exists() or not list(node.data_dir.iterdir()), "a refused start has left files")
     expect(run_server(node, "--check-config", CLUSTER_KEY=OLD, CLUSTER_KEY_FILE="").returncode == 0)
     expect(run_server(node, "--etcd", "--key-file=", "--", "--check-config", ETCD_ROOT_PASSWORD="").returncode == 0)
+
+
+@test
+def a_misspelled_protection_refuses_the_start(story):
+    node, url = story.server(), (story.directory / "backup").as_uri()
+    for name, meant in {"BACKUP_KEYS": "BACKUP_KEY", "CLUSTERKEY": "CLUSTER_KEY", "cluster_key": "CLUSTER_KEY",
+                        "GOSIP_KEY": "GOSSIP_KEY", "BACKUP_ULR": "BACKUP_URL", "PHALANX_BACKUP_KEY": "BACKUP_KEY",
+                        "CLUSTER_KEY_FIEL": "CLUSTER_KEY_FILE",
+                        "INITIAL_ROOT_PASWORD": "INITIAL_ROOT_PASSWORD"}.items():
+        for flags in [], ["--check-config"], ["--etcd"]:
+            done = run_server(node, *flags, **{name: "hunter2"})
+            expect(done.returncode == 2 and f"{name} is not a setting; did you mean {meant}?" in done.stderr, done)
+            expect("hunter2" not in done.stderr, done)
+    done = run_server(node, TLS_CERT_FILE="node.pem", TLS_KEY_FILE="node.key")
+    expect(done.returncode == 2 and "TLS_CERT_FILE is not a setting; did you mean TLS_CERT?" in done.stderr, done)
+    expect(not node.data_dir.exists() or not list(node.data_dir.iterdir()), "a refused start has left files")
+    for innocent in ({"BACKUP_KEYS": "x", "BACKUP_KEY": OLD, "BACKUP_URL": url}, {"CLUSTERKEY": ""},
+                     {"PHALANX_CLUSTER_KEY": OLD}, {"JWT_SECRET": "x"}, {"CERT_FILE": "x", "KEY_FILE": "x"},
+                     {"TLS_CERT_FILE": "x", "TLS_KEY_FILE": "x", "CLUSTER_KEY": OLD}):
+        expect(run_server(node, "--check-config", **innocent).returncode == 0, innocent)
+
+
+@test
+def a_program_gets_only_the_environment_of_the_caller(story):
+    server = story.server().start()
+    server.put("app/PORT", "80")
+    for words in ["env", "app"], ["lock", "job"]:
+        lines = subprocess.check_output([CLI, *words, "-addr", server.address, "--", "/usr/bin/env"], env={}, text=True)
+        expect(all(line.startswith(("PORT=", "PHALANX_")) for line in lines.splitlines()), lines)
 
 
 @test

@@ -155,18 +155,58 @@ static bool is_of_another(struct bytes name, const struct settings *s) {
     return (s->is_etcd && begins_with(name, "ETCD_")) || (is_for_tls && settings_has_tls(s));
 }
 
-void settings__warn_of_near_misses(const struct settings_source *source, const struct settings *s,
-                                   char *const *environment, FILE *out) {
-    for (; *environment; environment++) {
-        struct bytes name;
-        const char *value = variable_split(*environment, &name);
-        if (!value || value[0] == '\0' || is_of_another(name, s))
-            continue;
-        enum setting_id id = find_meant(name);
-        if (id != SETTING_COUNT && !is_covered(source, id))
-            (void)fprintf(out, WARNING "%.*s is not a setting and is ignored; did you mean %s?\n",
-                          (int)name.len, name.data, settings__table[id].name);
+/* Returns the setting that an entry of the environment resembles, if that setting is not given.
+ * Otherwise it returns SETTING_COUNT. */
+static enum setting_id find_missed(const struct settings_source *source, const struct settings *s,
+                                   const char *entry, struct bytes *ret_name) {
+    const char *value = variable_split(entry, ret_name);
+    if (!value || value[0] == '\0' || is_of_another(*ret_name, s))
+        return SETTING_COUNT;
+    enum setting_id id = find_meant(*ret_name);
+    return id != SETTING_COUNT && !is_covered(source, id) ? id : SETTING_COUNT;
+}
+
+/* Whether the node would run without a protection if this setting were missing. */
+static bool must_not_be_missed(enum setting_id id) {
+    return settings__table[id].is_secret || strstr(settings__table[id].name, "_KEY_FILE") ||
+           id == SETTING_MONITOR_URL_FILE || id == SETTING_BACKUP_URL;
+}
+
+/* One variable for TLS may belong to another program. A certificate and a key together, both named
+ * like ours, do not. */
+static bool has_missed_tls(const struct settings_source *source, const struct settings *s,
+                           char *const *environment) {
+    bool has_certificate = false, has_key = false;
+    for (struct bytes name; *environment; environment++) {
+        enum setting_id id = find_missed(source, s, *environment, &name);
+        has_certificate |= id == SETTING_TLS_CERT && begins_with(name, "TLS_");
+        has_key |= id == SETTING_TLS_KEY && begins_with(name, "TLS_");
     }
+    return has_certificate && has_key && !settings_has_tls(s);
+}
+
+enum status settings__check_near_misses(const struct settings_source *source,
+                                        const struct settings *s, char *const *environment,
+                                        FILE *out,
+                                        char ret_error[static SETTINGS_ERROR_BYTES_MAX]) {
+    const bool lacks_tls = has_missed_tls(source, s, environment);
+    for (struct bytes name; *environment; environment++) {
+        enum setting_id id = find_missed(source, s, *environment, &name);
+        if (id == SETTING_COUNT)
+            continue;
+        const char *meant = settings__table[id].name;
+        bool is_for_cli = begins_with(name, "PHALANX_CLUSTER_KEY");
+        if ((must_not_be_missed(id) && !is_for_cli) || (id == SETTING_TLS_CERT && lacks_tls)) {
+            snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX,
+                     "%.*s is not a setting; did you mean %s? Rename the variable, or unset it to "
+                     "run without",
+                     (int)name.len, name.data, meant);
+            return STATUS_INVALID;
+        }
+        (void)fprintf(out, WARNING "%.*s is not a setting and is ignored; did you mean %s?\n",
+                      (int)name.len, name.data, meant);
+    }
+    return STATUS_OK;
 }
 
 /* ---- Settings without effect ----------------------------------------------------------------- */
@@ -237,9 +277,8 @@ static bool is_given_empty(const struct settings_source *source, const struct se
            given_text(source, id) && !is_covered(source, id) && !names_every_setting(source);
 }
 
-static bool is_secret_or_its_file(enum setting_id id) {
-    return settings__table[id].is_secret || strstr(settings__table[id].name, "_KEY_FILE") ||
-           id == SETTING_MONITOR_URL_FILE ||
+static bool must_not_be_empty(enum setting_id id) {
+    return must_not_be_missed(id) ||
            (settings__table[id].is_pem && strstr(settings__table[id].name, "_KEY"));
 }
 
@@ -247,7 +286,7 @@ enum status settings__check_empty_secrets(const struct settings_source *source,
                                           const struct settings *s,
                                           char ret_error[static SETTINGS_ERROR_BYTES_MAX]) {
     for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
-        if (!is_secret_or_its_file(id) || !is_given_empty(source, s, id))
+        if (!must_not_be_empty(id) || !is_given_empty(source, s, id))
             continue;
         snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX,
                  "%s is empty, perhaps because a variable or a secret is missing: give it a "
@@ -264,7 +303,7 @@ void settings__warn_of_empty(const struct settings_source *source, const struct 
         const struct setting *setting = &settings__table[id];
         bool protects =
             setting->is_pem || strstr(setting->name, "_KEY") || strstr(setting->name, "TLS_");
-        if (protects && !is_secret_or_its_file(id) && is_given_empty(source, s, id))
+        if (protects && !must_not_be_empty(id) && is_given_empty(source, s, id))
             (void)fprintf(out, WARNING "%s is empty, so it is ignored and protects nothing\n",
                           setting->name);
     }
