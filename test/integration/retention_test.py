@@ -2,11 +2,13 @@
 """How long a server keeps its history. replica_cheap_history_test.c covers the 30 days, the size and failovers."""
 
 import itertools
+import re
+import subprocess
 
 from support import expect, main, test
 from support.as_etcd import Node, b64
 from support.backup import SHIFTED_UPTIME, Clock
-from support.story import wait_until
+from support.story import SERVER, wait_until
 
 STEP_S = 100
 SLOW_ELECTIONS = {"TICK_MS": 1000, "ELECTION": 4 * STEP_S}  # a leader logs a step of its clock only below the timeout
@@ -42,14 +44,25 @@ def the_default_outlasts_a_chosen_hour_until_compact_now(story):
 
 
 @test
-def phalanx_etcd_keeps_one_hour(story):
+def phalanx_etcd_has_the_same_default_unless_a_flag_overrides_it(story):
     clock = Clock(story, SHIFTED_UPTIME)
-    node = Node(story, **SLOW_ELECTIONS, **clock.settings)
-    first = node.put("password", "old")
-    node.put("password", "new")
-    pass_90_minutes(clock, node.put)
-    read = {"key": b64("password"), "revision": first}
-    wait_until(lambda: "compacted" in node.call("kv/range", read).get("message", ""), 60, "a compaction")
+    default = Node(story, **SLOW_ELECTIONS, **clock.settings)
+    chosen = Node(story, **SLOW_ELECTIONS, **clock.settings, ETCD_AUTO_COMPACTION_RETENTION="10m")
+    for node, value in itertools.product((default, chosen), ("old", "new")):
+        node.put("password", value)
+    pass_90_minutes(clock, lambda key, value: [node.put(key, value) for node in (default, chosen)])
+    read = {"key": b64("password"), "revision": 2}
+    wait_until(lambda: "compacted" in chosen.call("kv/range", read).get("message", ""), 60, "a compaction")
+    expect(default.call("kv/range", read)["kvs"][0]["value"] == b64("old"))
+
+
+@test
+def a_copy_of_the_printed_settings_keeps_the_default(story):
+    for given, printed in ({}, ""), ({"HISTORY_MINUTES": ""}, ""), ({"HISTORY_MINUTES": "60"}, "60"):
+        environment = {"DATA_DIR": story.directory, **given}
+        lines = subprocess.check_output([SERVER, "--check-config"], env=environment, text=True)
+        expect(f"HISTORY_MINUTES={printed}" in lines.splitlines(), lines)
+    expect(not re.search(r"--history-minutes +60", subprocess.check_output([SERVER, "--help"], text=True)))
 
 
 if __name__ == "__main__":

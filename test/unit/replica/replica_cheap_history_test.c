@@ -76,7 +76,7 @@ static void cheap_history_lasts_30_days_through_failovers_and_restarts(void **st
     world_free(w);
 }
 
-/* With an operator's retention, and in phalanx-etcd. */
+/* With an operator's retention. */
 static void without_it_history_lasts_as_long_as_configured(void **state) {
     (void)state;
     struct world *w = given_a_leader(0);
@@ -93,6 +93,20 @@ static void beyond_its_size_the_oldest_history_goes_without_an_alert(void **stat
     write_hourly(w, 60, 1, MIB);
     assert_in_range(kept_revisions(w), 58, 66);
     assert_int_equal(w->status.early_compactions_total, 0);
+    world_free(w);
+}
+
+static void a_large_store_keeps_as_much_more_history_as_it_has_live_data(void **state) {
+    (void)state;
+    const uint64_t live_bytes = 40 * MIB;
+    struct world *w = given_a_leader(30 * DAY_MS);
+    for (int hour = 0; hour < 150; hour++) {
+        put(w, "v");
+        ((struct kv_meta *)meta_of(w))->key_value_bytes = live_bytes;
+        w->state_room.used_bytes = live_bytes + (uint64_t)kept_revisions(w) * MIB;
+        pass(w, HOUR_MS);
+    }
+    assert_in_range(kept_revisions(w), 98, 106);
     world_free(w);
 }
 
@@ -173,6 +187,7 @@ int main(void) {
         cmocka_unit_test(cheap_history_lasts_30_days_through_failovers_and_restarts),
         cmocka_unit_test(without_it_history_lasts_as_long_as_configured),
         cmocka_unit_test(beyond_its_size_the_oldest_history_goes_without_an_alert),
+        cmocka_unit_test(a_large_store_keeps_as_much_more_history_as_it_has_live_data),
         cmocka_unit_test(a_busy_store_keeps_one_hour),
         cmocka_unit_test(a_small_quota_leaves_half_of_its_space_free),
         cmocka_unit_test(a_shortage_raises_the_alert_only_if_it_costs_the_last_hour),
