@@ -1,6 +1,7 @@
 #include "server/audit.h"
 
 #include "base/address.h"
+#include "node/hiding.h"
 #include "node/revision_floor.h"
 #include "node/revocations.h"
 
@@ -35,6 +36,8 @@ static const char *action_of(const struct kv_request *request) {
         return "Compact";
     if (request->operation == KV_ALARM && has_sender)
         return "Alarm";
+    if (request->operation == KV_SETTING && hiding_is_name(request->key))
+        return "HideHistory";
     for (size_t i = 0;
          request->operation == KV_SETTING && i < sizeof setting_actions / sizeof *setting_actions;
          i++)

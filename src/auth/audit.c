@@ -1,6 +1,7 @@
 #include "auth/auth.h"
 
 #include "base/mix.h"
+#include "node/hiding.h"
 #include "os/clock.h"
 #include "os/logger.h"
 
@@ -73,6 +74,12 @@ static void add(struct line *line, const char *key, struct bytes value) {
         line->fields[line->count++] = log_bytes(key, value);
 }
 
+static void add_hiding(struct line *line, struct hiding hiding) {
+    add(line, "user", hiding.user);
+    add(line, "key", hiding.path);
+    line->fields[line->count++] = log_i64("revision", hiding.revision);
+}
+
 /* If the action failed, the user name is cut at a colon, as a password may follow by mistake. */
 static void add_request(struct line *line, const struct kv_request *request, bool has_failed) {
     static const char *const kinds[] = {
@@ -80,6 +87,8 @@ static void add_request(struct line *line, const struct kv_request *request, boo
     const struct kv_auth_request *auth = &request->auth;
     if (request->operation == KV_COMPACT)
         line->fields[line->count++] = log_i64("revision", request->revision);
+    if (request->operation == KV_SETTING && hiding_is_name(request->key))
+        add_hiding(line, hiding_of_value(request->value));
     if (request->operation != KV_AUTH_CHANGE && request->operation != KV_AUTH_READ)
         return;
     struct bytes user = auth->user;

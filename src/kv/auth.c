@@ -1,6 +1,7 @@
 #include "kv/auth.h"
 
 #include "base/plant.h"
+#include "kv/hidden.h"
 
 #include <stdlib.h>
 
@@ -508,6 +509,7 @@ void kv__auth_read(struct kv_machine *m, const struct kv_auth_request *read,
     case KV_AUTH_ROLE: status = read_role(m, read->role, response); break;
     case KV_AUTH_USERS:
     case KV_AUTH_ROLES: status = read_names(m, read->read, &response->auth); break;
+    case KV_AUTH_HIDINGS: status = kv__hidden_list(m, &response->auth); break;
     case KV_AUTH_LOGIN:
         status = m->auth.is_enabled ? read_user(m, read->user, response)
                                     : refuse(response, KV_PROBLEM_AUTH_DISABLED);

@@ -108,9 +108,18 @@ enum status kv__inspect_versions(struct kv_inspector *in, struct kv_place newest
 
 /* ---- The versions of a key ------------------------------------------------------------------- */
 
+struct version_walk {
+    struct kv_inspector *in;
+    int64_t hidden_until;
+    int64_t replaced_at; /* the revision of the version that was visited last */
+};
+
 static enum status list_version(void *context, const struct kv_version *version) {
-    struct kv_inspector *in = context;
+    struct version_walk *walk = context;
+    struct kv_inspector *in = walk->in;
     struct kv_inspected *result = in->result;
+    bool is_hidden = walk->replaced_at <= walk->hidden_until && !version->is_tombstone;
+    walk->replaced_at = version->place.revision;
     if (in->inspection->before > 0 && version->place.revision >= in->inspection->before)
         return STATUS_OK;
     result->has_more = result->version_count == kv__inspect_limit(in, VERSIONS_DEFAULT);
@@ -119,20 +128,27 @@ static enum status list_version(void *context, const struct kv_version *version)
     struct kv_revision *row = &result->versions[result->version_count++];
     row->item = kv__version_item(version);
     row->is_deletion = version->is_tombstone;
+    row->is_hidden = is_hidden;
+    if (is_hidden)
+        row->item.value = (struct bytes){0};
     return kv__inspect_author(in, version->place.revision, &row->author);
 }
 
 static enum status inspect_versions(struct kv_inspector *in) {
+    struct version_walk walk = {.in = in, .replaced_at = INT64_MAX};
     struct kv_slot slot;
     in->result->versions =
         arena_take_zeroed(&in->m->results, kv__inspect_limit(in, VERSIONS_DEFAULT),
                           sizeof *in->result->versions);
     if (!in->result->versions)
         return STATUS_NO_MEMORY;
-    enum status status = kv__key_find(in->m, KV_TABLE_KEY, in->inspection->prefix, &slot);
+    enum status status = kv__permission_hidden_until(in->m, in->pin->request,
+                                                     in->inspection->prefix, &walk.hidden_until);
+    if (status == STATUS_OK)
+        status = kv__key_find(in->m, KV_TABLE_KEY, in->inspection->prefix, &slot);
     if (status == STATUS_OK && !slot.is_found)
         status = kv__key_find(in->m, KV_TABLE_DELETED, in->inspection->prefix, &slot);
-    return status == STATUS_OK ? kv__inspect_versions(in, slot.entry.place, list_version, in)
+    return status == STATUS_OK ? kv__inspect_versions(in, slot.entry.place, list_version, &walk)
                                : status;
 }
 

@@ -88,6 +88,7 @@ struct kv_author {
 struct kv_revision {
     struct kv_item item; /* a deletion has only `key` and `mod_revision` */
     bool is_deletion;
+    bool is_hidden; /* the value is hidden from the caller, and left empty */
     struct kv_author author;
 };
 
@@ -139,6 +140,7 @@ struct kv_listed_change {
     struct bytes key;
     struct bytes value; /* both values are empty unless the inspection wants them */
     struct bytes previous_value;
+    bool is_hidden; /* the values are wanted, but hidden from the caller, and left empty */
     struct kv_origin origin;
 };
 

@@ -79,10 +79,16 @@ static enum status end_page(struct walk *walk, struct kv_place next) {
 static enum status read_values(struct walk *walk, const struct kv_version *version,
                                struct kv_listed_change *change) {
     struct kv_version previous;
+    int64_t hidden_until;
+    enum status status = kv__permission_hidden_until(walk->in->m, walk->in->pin->request,
+                                                     version->key, &hidden_until);
+    change->is_hidden = change->revision <= hidden_until;
+    if (status != STATUS_OK || change->is_hidden)
+        return status;
     change->value = version->value;
     if (change->kind == KV_CHANGE_CREATE)
         return STATUS_OK;
-    enum status status = kv__version_get(walk->in->m, version->previous, &previous);
+    status = kv__version_get(walk->in->m, version->previous, &previous);
     if (status == STATUS_OK)
         change->previous_value = previous.value;
     return status == STATUS_NOT_FOUND ? STATUS_CORRUPT : status;

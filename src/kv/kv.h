@@ -88,6 +88,12 @@ size_t kv_machine_estimate(struct kv_machine *m, const struct kv_request *reques
 /* Whether a permitted transaction would exceed its budget on the current state. */
 bool kv_machine_is_over_budget(struct kv_machine *m, const struct kv_request *request);
 
+/* Whether a transaction that reads past revisions is refused on the current state, because they are
+ * hidden from its caller (node/hiding.h) or for lack of a permission. If so, `ret_response` says
+ * why. Applying the transaction checks only the permissions. */
+bool kv_machine_refuses_past(struct kv_machine *m, const struct kv_request *request,
+                             struct kv_response *ret_response);
+
 /* Answer a read from the applied state. A damaged record gives STATUS_CORRUPT. What the
  * response points to is borrowed until the next call that changes the machine or reads it. */
 void kv_machine_read(struct kv_machine *m, const struct kv_request *request,

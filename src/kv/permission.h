@@ -16,7 +16,8 @@ struct kv_permission_progress {
     struct kv_place next; /* in the lease of the next one */
 };
 
-/* The same for the command that is being applied. STATUS_BUSY: call it again after the pause. */
+/* The same for the command that is being applied, but without the hidings (hidden.h). STATUS_BUSY:
+ * call it again after the pause. */
 MUST_USE enum status kv__permission_step(struct kv_machine *m, const struct kv_request *request,
                                          struct kv_permission_progress *progress,
                                          struct kv_response *response);
@@ -29,5 +30,10 @@ MUST_USE enum status kv__permission_readable(struct kv_machine *m, const struct 
 /* Likewise for the keys that the caller may write. */
 MUST_USE enum status kv__permission_writable(struct kv_machine *m, const struct kv_request *request,
                                              const struct kv_span **ret_spans, size_t *ret_count);
+
+/* The revision at which the key looks compacted to that caller; 0: no value of it is hidden. */
+MUST_USE enum status kv__permission_hidden_until(struct kv_machine *m,
+                                                 const struct kv_request *request, struct bytes key,
+                                                 int64_t *ret_revision);
 
 #endif

@@ -173,7 +173,8 @@ enum kv_auth_read_kind {
     KV_AUTH_USERS,
     KV_AUTH_ROLE, /* the permissions of `role` */
     KV_AUTH_ROLES,
-    KV_AUTH_LOGIN, /* the password of `user`, for the server to compare. Permitted to everybody */
+    KV_AUTH_LOGIN,   /* the password of `user`, for the server to compare. Permitted to everybody */
+    KV_AUTH_HIDINGS, /* as `names`, the values of the hidings (node/hiding.h) that are in force */
 };
 
 /* What KV_PERMIT asks: whether the caller may do something that is not a request to the machine. */
@@ -213,6 +214,8 @@ struct kv_auth_response {
     /* For KV_PERMIT: a number that changes whenever the user's permissions change. 0:
      * authentication is not enabled. */
     uint64_t rights;
+    /* For KV_RIGHT_READ: the span looks compacted at this revision to the user; 0: it does not. */
+    int64_t hidden_until;
 };
 
 /* ---- Origins: when and by whom a revision was written ---------------------------------------- */
@@ -316,6 +319,7 @@ struct kv_request {
     struct bytes txn;       /* txn, read txn: made by kv_txn_encode() */
     bool is_freeing;        /* txn: it has no puts */
     bool may_be_large;      /* txn: kv_txn_may_be_large(); not part of the command */
+    bool reads_past;        /* txn: kv_txn_reads_past(); not part of the command */
     bool has_budget;        /* txn: the limits of budget.h apply; needs KV_FORMAT_2_2 */
     bool sweeps_little;     /* one cleanup step per added version; needs KV_FORMAT_2_1 */
     bool has_origin;        /* `wall_at_ms`, user and `sender` are stored; needs KV_FORMAT_2_3 */

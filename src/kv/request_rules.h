@@ -15,6 +15,9 @@ MUST_USE enum status kv_txn_check(const struct kv_txn *txn, size_t ops_max,
 bool kv_txn_has_writes(const struct kv_txn *txn);
 bool kv_txn_has_puts(const struct kv_txn *txn);
 
+/* Whether the transaction, including nested ones, has a range that names a revision. */
+bool kv_txn_reads_past(const struct kv_txn *txn);
+
 /* False if the transaction is cheap whatever the store holds: a few operations on single keys. */
 bool kv_txn_may_be_large(const struct kv_txn *txn);
 

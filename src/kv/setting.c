@@ -1,5 +1,6 @@
 #include "kv/setting.h"
 
+#include "base/prefix.h"
 #include "kv/load.h"
 #include "node/revision_floor.h"
 #include "node/revocations.h"
@@ -110,13 +111,7 @@ enum status kv__setting_put(struct kv_machine *m, const struct kv_request *reque
     return put(m, request->key, request->value, index);
 }
 
-enum status kv_machine_setting(struct kv_machine *m, struct bytes name,
-                               struct kv_setting *ret_setting) {
-    struct kv_internal_key key = key_of(name);
-    struct bytes record;
-    enum status status = kv__view_get(&m->view, kv__internal_key(&key), &record);
-    if (status != STATUS_OK)
-        return status;
+static enum status decode(struct bytes record, struct kv_setting *ret_setting) {
     struct wire_reader r = kv__machine_body(record);
     struct kv_setting setting = {.set_at_ms = wire_get_u64(&r)};
     setting.index = wire_get_u64(&r);
@@ -125,4 +120,28 @@ enum status kv_machine_setting(struct kv_machine *m, struct bytes name,
         return STATUS_CORRUPT;
     *ret_setting = setting;
     return STATUS_OK;
+}
+
+enum status kv_machine_setting(struct kv_machine *m, struct bytes name,
+                               struct kv_setting *ret_setting) {
+    struct kv_internal_key key = key_of(name);
+    struct bytes record;
+    enum status status = kv__view_get(&m->view, kv__internal_key(&key), &record);
+    return status == STATUS_OK ? decode(record, ret_setting) : status;
+}
+
+enum status kv__settings_each(struct kv_machine *m, struct bytes prefix, kv_setting_visit *visit,
+                              void *context) {
+    struct kv_internal_key first = key_of(prefix);
+    struct kv_cursor cursor;
+    enum status status = kv__cursor_seek_in_table(&cursor, &m->view, kv__internal_key(&first));
+    while (status == STATUS_OK && has_prefix(cursor.key, kv__internal_key(&first))) {
+        struct kv_setting setting;
+        status = decode(cursor.record, &setting);
+        if (status == STATUS_OK)
+            status = visit(context, setting.value);
+        if (status == STATUS_OK)
+            status = kv__cursor_next(&cursor);
+    }
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }

@@ -273,6 +273,24 @@ bool kv_txn_has_puts(const struct kv_txn *txn) {
     return has_kind(txn, KV_OP_PUT);
 }
 
+/* The CLI names the largest revision to make a branch fail. */
+static bool is_possible(int64_t revision) {
+    return revision > 0 && revision < INT64_MAX;
+}
+
+static bool list_reads_past(const struct kv_op *ops, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if ((ops[i].kind == KV_OP_RANGE && is_possible(ops[i].range.revision)) ||
+            (ops[i].kind == KV_OP_TXN && kv_txn_reads_past(&ops[i].txn)))
+            return true;
+    return false;
+}
+
+bool kv_txn_reads_past(const struct kv_txn *txn) {
+    return list_reads_past(txn->success, txn->success_count) ||
+           list_reads_past(txn->failure, txn->failure_count);
+}
+
 /* Operations and compares of a small transaction. Even with the largest values they stay within
  * every limit of budget.h. */
 #define SMALL_OPS_MAX 8

@@ -16,10 +16,12 @@
  *   u8   length of the name, and the name
  *   u8   length of the address, and the address; empty if it is longer than 255 bytes
  *   u64  its held index (handshake.h); missing before version 2.3
- *   u64  nonce of the start that held that index; likewise missing before version 2.7 */
+ *   u64  nonce of the start that held that index; likewise missing before version 2.7
+ *   u8   length of the version that the newest start runs, and the version; missing before 3.1 */
 #define NOTE_PREFIX "peer/"
 #define NOTE_VERSION 1
-#define NOTE_BYTES_MAX (1 + 16 + 1 + NAME_BYTES_MAX + 1 + ADDRESS_BYTES_MAX + 16)
+#define NOTE_BYTES_MAX \
+    (1 + 16 + 1 + NAME_BYTES_MAX + 1 + ADDRESS_BYTES_MAX + 16 + VERSION_BYTES_MAX)
 
 struct peer_note {
     struct log_job job;
@@ -111,6 +113,7 @@ static size_t encode(const struct peers_peer *peer, struct handshake_pair pair, 
     wire_put_text(&w, strlen(peer->address) <= UINT8_MAX ? peer->address : "");
     wire_put_u64(&w, peer->noted_held.index);
     wire_put_u64(&w, peer->noted_held.start_nonce);
+    wire_put_text(&w, peer->version);
     return w.len;
 }
 
@@ -136,6 +139,8 @@ static enum status load(void *context, struct bytes key, struct bytes value) {
         return STATUS_CORRUPT;
     peer->noted_held.index = r.len > 0 ? wire_get_u64(&r) : 0;
     peer->noted_held.start_nonce = r.len > 0 ? wire_get_u64(&r) : 0;
+    if (r.len > 0)
+        wire_get_text(&r, peer->version, sizeof peer->version);
     enum status status = start_history_load(&peers->memory, id, pair);
     start_history_learn_held(&peers->memory, id, peer->noted_held);
     return status;

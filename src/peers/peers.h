@@ -206,6 +206,7 @@ const char *peers_client_address(const struct peers *peers, raft_id id);
 const char *peers_name(const struct peers *peers, raft_id id);
 /* From its newest hello since this process started; empty: it sent none, or an empty text. */
 const char *peers_region(const struct peers *peers, raft_id id);
+/* From its newest hello, also of an earlier process; empty: not known. */
 const char *peers_version(const struct peers *peers, raft_id id);
 /* The connected node with this name; 0: none, or more than one. */
 raft_id peers_find(const struct peers *peers, const char *name);

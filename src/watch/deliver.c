@@ -83,29 +83,47 @@ static size_t find_first(const struct interest *interest, int64_t revision) {
     return low;
 }
 
-static bool send_from(struct delivery *delivery, struct watcher *watcher, size_t first) {
-    const struct interest *interest = watcher->interest;
+/* Sends the events from `first` to before `end`, which complete the revisions up to `revision`. */
+static bool send_events(struct delivery *delivery, struct watcher *watcher, size_t first,
+                        size_t end, int64_t revision) {
+    const struct kv_event *const *events = watcher->interest->events + first;
     struct watch_engine *engine = delivery->engine;
-    if (watcher->stream->is_blocked || (interest->wants_previous && !delivery->has_previous))
+    bool has_previous = watch__gets_previous(watcher, revision_of(events[0]));
+    if (watcher->stream->is_blocked || (has_previous && !delivery->has_previous))
         return false;
     bool is_repeat = watcher->stream->content == engine->content;
     if (!watch__send(watcher->stream,
                      &(struct watch_answer){.kind = WATCH_EVENTS,
                                             .id = watcher->id,
-                                            .revision = delivery->revision,
-                                            .events = interest->events + first,
-                                            .count = interest->event_count - first,
-                                            .has_previous = interest->wants_previous,
+                                            .revision = revision,
+                                            .events = events,
+                                            .count = end - first,
+                                            .has_previous = has_previous,
                                             .wants_fragments = watcher->wants_fragments,
                                             .content = engine->content,
                                             .is_repeat = is_repeat,
                                             .history = delivery->history}))
         return false;
-    engine->events_total += interest->event_count - first;
+    engine->events_total += end - first;
     return true;
 }
 
-/* A watcher that cannot be sent its events falls back. */
+/* The events whose previous items are hidden from this watcher are an answer of their own, which no
+ * other watcher shares. Returns the first event that was not sent. */
+static size_t send_from(struct delivery *delivery, struct watcher *watcher, size_t first) {
+    const struct interest *interest = watcher->interest;
+    int64_t revision = revision_of(interest->events[first]);
+    size_t end = interest->event_count;
+    if (interest->wants_previous == watch__gets_previous(watcher, revision))
+        return send_events(delivery, watcher, first, end, delivery->revision) ? end : first;
+    end = find_first(interest, revision + 1);
+    delivery->engine->content++;
+    bool is_sent = send_events(delivery, watcher, first, end, revision);
+    delivery->engine->content++;
+    return is_sent ? end : first;
+}
+
+/* A watcher that cannot be sent all its events falls back. */
 static void send_interest(struct delivery *delivery, struct interest *interest) {
     struct watcher *watcher;
     struct watcher *next;
@@ -120,8 +138,9 @@ static void send_interest(struct delivery *delivery, struct interest *interest) 
         delivery->engine->content += first != content_first;
         content_first = first;
         watcher->is_idle = watcher->is_quiet = false;
-        if (!send_from(delivery, watcher, first))
-            watch__watcher_fall_back(watcher, revision_of(interest->events[first]));
+        size_t unsent = send_from(delivery, watcher, first);
+        if (unsent < interest->event_count)
+            watch__watcher_fall_back(watcher, revision_of(interest->events[unsent]));
     }
 }
 

@@ -146,6 +146,7 @@ bool watch__plan_part(struct watch_engine *engine, struct watch_read *ret_read) 
 struct selection {
     const struct interest *interest;
     struct kv_positions positions;
+    bool has_previous;
     const struct kv_event **events; /* has space for all events of the read */
     size_t count;
 };
@@ -168,9 +169,11 @@ static const struct kv_event *find_position(const struct watch_history *history,
 static void select_events(const struct watcher *watcher, const struct watch_history *history,
                           struct selection *selection) {
     struct kv_positions unsent = watcher->unsent;
+    bool has_previous = watch__gets_previous(watcher, watcher->next);
     if (selection->interest == watcher->interest && selection->positions.first == unsent.first &&
-        selection->positions.end == unsent.end)
+        selection->positions.end == unsent.end && selection->has_previous == has_previous)
         return;
+    selection->has_previous = has_previous;
     selection->interest = watcher->interest;
     selection->positions = unsent;
     selection->count =
@@ -198,7 +201,8 @@ static void repeat_for_stream(const struct watcher *served) {
     RB_FOREACH (watcher, watchers_by_id, &stream->watchers) {
         if (watcher == served || watcher->place != WATCH_STREAMING ||
             watcher->interest != served->interest || watcher->next != served->next ||
-            watcher->wants_fragments != served->wants_fragments || is_empty(watcher->unsent))
+            watcher->wants_fragments != served->wants_fragments ||
+            watcher->is_start_hidden != served->is_start_hidden || is_empty(watcher->unsent))
             continue;
         if (!ports->repeat(ports->context, stream->user, watcher->id))
             return;
@@ -220,7 +224,7 @@ static void send_part(struct watcher *watcher, const struct watch_history *histo
                                       .count = selection->count,
                                       .is_part = true,
                                       .has_more = watcher->unsent.end > history->unread.first,
-                                      .has_previous = watcher->interest->wants_previous,
+                                      .has_previous = selection->has_previous,
                                       .wants_fragments = watcher->wants_fragments,
                                       .content = engine->content,
                                       .is_repeat = watcher->stream->content == engine->content,

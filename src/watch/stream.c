@@ -60,9 +60,10 @@ static void expect_progress_answers(struct watch_stream *stream) {
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
-/* These return false if the answer was not taken; then nothing has changed. */
+/* These return false if an answer was not taken; the request is then handled again later. */
 
-static bool create(struct watch_stream *stream, const struct watch_wish *wish) {
+static bool create(struct watch_stream *stream, struct watch_request *request) {
+    const struct watch_wish *wish = &request->wish;
     int64_t newest = stream->engine->newest;
     const char *refusal = refusal_of(stream, wish);
     if (refusal != NULL) {
@@ -74,12 +75,21 @@ static bool create(struct watch_stream *stream, const struct watch_wish *wish) {
         return is_sent;
     }
     int64_t id = wish->id != 0 ? wish->id : choose_id(stream);
-    if (!watch__send(stream,
-                     &(struct watch_answer){.kind = WATCH_CREATED, .id = id, .revision = newest}))
+    bool is_hidden = wish->from > 0 && wish->from < wish->hidden_until;
+    const struct watch_answer created = {.kind = WATCH_CREATED, .id = id, .revision = newest};
+    const struct watch_answer compacted = {.kind = WATCH_COMPACTED,
+                                           .id = id,
+                                           .revision = newest,
+                                           .compact_revision = wish->hidden_until,
+                                           .is_hidden = true};
+    request->is_created = request->is_created || watch__send(stream, &created);
+    if (!request->is_created || (is_hidden && !watch__send(stream, &compacted)))
         return false;
     stream->next_id += wish->id == 0;
     watch__watcher_new(stream, wish, id, wish->from != 0 ? wish->from : newest + 1);
-    if (wish->wants_progress)
+    if (is_hidden)
+        watch__watcher_end(watch__watcher_find(stream, id));
+    else if (wish->wants_progress)
         expect_progress_answers(stream);
     return true;
 }
@@ -104,9 +114,9 @@ static bool ask_progress(struct watch_stream *stream) {
     return true;
 }
 
-static bool handle(struct watch_stream *stream, const struct watch_request *request) {
+static bool handle(struct watch_stream *stream, struct watch_request *request) {
     switch (request->kind) {
-    case WATCH_CREATE: return create(stream, &request->wish);
+    case WATCH_CREATE: return create(stream, request);
     case WATCH_CANCEL: return cancel(stream, request->wish.id);
     case WATCH_ASK_PROGRESS: return ask_progress(stream);
     }
@@ -157,6 +167,7 @@ static void ask(struct watch_stream *stream, enum watch_request_kind kind,
     CHECK(request != NULL);
     request->kind = kind;
     request->question = engine->questions + 1;
+    request->is_created = false;
     request->wish = *wish;
     request->wish.span.key.data =
         memcpy(request->memory, key.len > 0 ? key.data : request->memory, key.len);

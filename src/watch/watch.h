@@ -30,9 +30,10 @@
 
 /* What a client asks for. */
 struct watch_wish {
-    int64_t id;          /* unique on the stream; 0: the engine chooses */
-    struct kv_span span; /* an empty key is the smallest one, of one zero byte */
-    int64_t from;        /* the first revision; 0: the next one */
+    int64_t id;           /* unique on the stream; 0: the engine chooses */
+    struct kv_span span;  /* an empty key is the smallest one, of one zero byte */
+    int64_t from;         /* the first revision; 0: the next one */
+    int64_t hidden_until; /* to this watcher the history looks compacted at this revision */
     bool wants_previous;
     bool drops_puts;
     bool drops_deletes;
@@ -70,6 +71,7 @@ struct watch_answer {
     int64_t id;
     int64_t revision;         /* events: all up to this one were sent. Otherwise the newest */
     int64_t compact_revision; /* WATCH_COMPACTED: the oldest that can be read */
+    bool is_hidden;           /* WATCH_COMPACTED: by the watcher's `hidden_until` */
     const char *reason;       /* WATCH_REFUSED: as etcd says it; static */
     const struct kv_event *const *events; /* whole revisions, unless `is_part` */
     size_t count;

@@ -17,6 +17,11 @@ struct watcher *watch__watcher_find(struct watch_stream *stream, int64_t id) {
     return RB_FIND(watchers_by_id, &stream->watchers, &like);
 }
 
+bool watch__gets_previous(const struct watcher *watcher, int64_t revision) {
+    return watcher->interest->wants_previous &&
+           !(watcher->is_start_hidden && revision == watcher->start);
+}
+
 /* ---- Places ---------------------------------------------------------------------------------- */
 
 /* The list of a watcher that is not level. */
@@ -103,6 +108,7 @@ void watch__watcher_new(struct watch_stream *stream, const struct watch_wish *wi
         .next = next,
         .start = wish->from,
         .span_bytes = (uint32_t)(wish->span.key.len + wish->span.end.len),
+        .is_start_hidden = wish->from > 0 && wish->from == wish->hidden_until,
         .wants_fragments = wish->wants_fragments,
         .wants_progress = wish->wants_progress,
         .is_idle = true,

@@ -7,6 +7,7 @@
 #include "base/status.h"
 #include "kv/kv.h"
 #include "node/backup_taking.h"
+#include "node/hiding.h"
 #include "node/node_certificate.h"
 #include "node/node_clients.h"
 #include "node/node_report.h"
@@ -175,6 +176,15 @@ void rpc_client_caller(struct rpc_client *client, uint64_t timeout_ms,
 /* ClusterService.ListRevocations; on RPC_OK, `list` is filled as in revocations.h. */
 void rpc_client_revocations(struct rpc_client *client, struct wire_writer *list,
                             uint64_t timeout_ms, struct rpc_outcome *ret_outcome);
+
+/* ClusterService.HideHistory. */
+void rpc_client_hide(struct rpc_client *client, struct hiding hiding, uint64_t timeout_ms,
+                     struct rpc_outcome *ret_outcome);
+
+/* ClusterService.ListHidings. The list is allocated from `memory`. */
+struct arena;
+void rpc_client_hidings(struct rpc_client *client, struct arena *memory, uint64_t timeout_ms,
+                        struct hidings *ret_hidings, struct rpc_outcome *ret_outcome);
 
 /* ClusterService.RaiseRevision. */
 void rpc_client_raise_revision(struct rpc_client *client, const struct revision_floor *floor,

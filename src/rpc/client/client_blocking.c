@@ -318,6 +318,22 @@ void rpc_client_set_read_rule(struct rpc_client *client, struct bytes prefix, st
               timeout_ms, ret_outcome, &ignored);
 }
 
+void rpc_client_hide(struct rpc_client *client, struct hiding hiding, uint64_t timeout_ms,
+                     struct rpc_outcome *ret_outcome) {
+    struct bytes ignored; /* a response without fields */
+    (void)ask(client, "/phalanx.v1.ClusterService/HideHistory", rpc__hiding_encode(hiding),
+              timeout_ms, ret_outcome, &ignored);
+}
+
+void rpc_client_hidings(struct rpc_client *client, struct arena *memory, uint64_t timeout_ms,
+                        struct hidings *ret_hidings, struct rpc_outcome *ret_outcome) {
+    struct bytes body;
+    if (ask(client, "/phalanx.v1.ClusterService/ListHidings", grpc_empty_slice(), timeout_ms,
+            ret_outcome, &body) &&
+        !rpc__hidings_decode(body, memory, ret_hidings))
+        outcome_unreadable(ret_outcome);
+}
+
 void rpc_client_raise_revision(struct rpc_client *client, const struct revision_floor *floor,
                                uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
     struct bytes ignored; /* a response without fields */

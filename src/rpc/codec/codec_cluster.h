@@ -2,8 +2,11 @@
 #ifndef PHALANX_RPC_CODEC_CLUSTER_H
 #define PHALANX_RPC_CODEC_CLUSTER_H
 
+#include "base/arena.h"
 #include "base/bytes.h"
+#include "kv/kv.h"
 #include "node/backup_taking.h"
+#include "node/hiding.h"
 #include "node/node_clients.h"
 #include "node/node_report.h"
 #include "node/revision_floor.h"
@@ -55,6 +58,13 @@ bool rpc__clients_decode(struct bytes body, struct node_clients *ret_clients);
 grpc_slice rpc__floor_encode(const struct revision_floor *floor);
 /* NULL, or a static text that says what is wrong. */
 const char *rpc__floor_decode(struct bytes body, struct revision_floor *ret_floor);
+
+grpc_slice rpc__hiding_encode(struct hiding hiding);
+/* Writes the hiding to `w` with hiding_put_value(). Returns NULL or a static error message. */
+const char *rpc__hiding_decode(struct bytes body, struct wire_writer *w);
+/* ListHidingsResponse, from the response to KV_AUTH_HIDINGS. False: the body is malformed. */
+grpc_slice rpc__hidings_encode(const struct kv_response *response);
+bool rpc__hidings_decode(struct bytes body, struct arena *memory, struct hidings *ret_hidings);
 
 #define RPC__REVOCATION_BYTES_MAX (KEY_BYTES_MAX + NODE_SERIAL_LEN_MAX + 16)
 

@@ -148,6 +148,7 @@ static void map_change(struct rpc__map *m, phalanx_v1_ListedChange *message,
     RPC__MAP_BYTES(ListedChange, key, change->key);
     RPC__MAP_BYTES(ListedChange, value, change->value);
     RPC__MAP_BYTES(ListedChange, previous_value, change->previous_value);
+    RPC__MAP(ListedChange, hidden, change->is_hidden);
     RPC__MAP_CHILD(ListedChange, origin, rpc__map_origin, &change->origin);
 }
 

@@ -69,6 +69,7 @@ struct rpc__error rpc__etcd_take_txn(struct rpc__decoding *d, const struct kv_tx
     d->request->txn = bytes_of(d->memory, size);
     d->request->is_freeing = !kv_txn_has_puts(txn);
     d->request->may_be_large = kv_txn_may_be_large(txn);
+    d->request->reads_past = kv_txn_reads_past(txn);
     return ok;
 }
 

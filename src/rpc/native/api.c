@@ -78,6 +78,32 @@ const char *rpc__native_decode_revocation(struct rpc_call *call, struct bytes bo
     return check_revocation(call->queue->server, &revocation);
 }
 
+const char *rpc__native_decode_hiding(struct rpc_call *call, struct bytes body) {
+    const size_t capacity = HIDING_VALUE_BYTES_MAX + HIDING_NAME_BYTES;
+    uint8_t *memory = call->request_memory = malloc(capacity);
+    CHECK(memory != NULL);
+    struct wire_writer w = wire_writer_of(memory, capacity);
+    const char *problem = rpc__hiding_decode(body, &w);
+    if (problem)
+        return problem;
+    const struct bytes value = bytes_of(memory, w.len);
+    const struct hiding hiding = hiding_of_value(value);
+    hiding_put_name(&w, &hiding);
+    call->request = (struct kv_request){
+        .operation = KV_SETTING,
+        .key = bytes_of(memory + value.len, HIDING_NAME_BYTES),
+        .value = value,
+        .is_freeing = true, /* a full disk must not keep a leaked secret readable */
+    };
+    return NULL;
+}
+
+const char *rpc__native_decode_hidings(struct rpc_call *call, struct bytes body) {
+    (void)body; /* a request without fields */
+    call->request = (struct kv_request){.operation = KV_AUTH_READ, .auth.read = KV_AUTH_HIDINGS};
+    return NULL;
+}
+
 static struct rpc__error error_of_problem(const char *problem) {
     return (struct rpc__error){problem ? GRPC_STATUS_INVALID_ARGUMENT : GRPC_STATUS_OK, problem};
 }
@@ -96,8 +122,10 @@ static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
 static struct rpc__error encode(const struct rpc_call *call, const struct kv_response *response,
                                 grpc_slice *ret_body) {
     const struct rpc__native_codec *codec = call->method->codec;
-    *ret_body = codec->decode_setting == NULL ? rpc__response_encode(codec->operation, response)
-                                              : grpc_empty_slice();
+    if (codec->decode_setting == NULL)
+        *ret_body = rpc__response_encode(codec->operation, response);
+    else
+        *ret_body = codec->encode_setting ? codec->encode_setting(response) : grpc_empty_slice();
     return error_of_problem(NULL);
 }
 

@@ -7,19 +7,22 @@
 extern const struct rpc_service rpc__native_service;
 extern const struct rpc__api rpc__native_api;
 
-/* Fills call->request with a cluster setting. Returns what is wrong with the message, or NULL. */
+/* Fills call->request to write or read a cluster setting. Returns what is wrong with the message,
+ * or NULL. */
 typedef const char *rpc__setting_decoder(struct rpc_call *call, struct bytes body);
 
-/* The codec of an entry in the method table. Each method sets one field. */
+/* The codec of an entry in the method table. Each method sets one field, or the last two. */
 struct rpc__native_codec {
     enum kv_operation operation;
     enum rpc_change_kind change;
-    rpc__setting_decoder *decode_setting;
     grpc_slice (*encode_report)(const struct node_report *report);
+    rpc__setting_decoder *decode_setting;
+    grpc_slice (*encode_setting)(const struct kv_response *response); /* NULL: it has no fields */
 };
 
 rpc__setting_decoder rpc__native_decode_wish, rpc__native_decode_read_rule,
-    rpc__native_decode_floor, rpc__native_decode_revocation;
+    rpc__native_decode_floor, rpc__native_decode_revocation, rpc__native_decode_hiding,
+    rpc__native_decode_hidings;
 
 rpc__handler rpc__watch_on_call, rpc__pipeline_on_call, rpc__status_on_call, rpc__report_on_call,
     rpc__clients_on_call, rpc__revocations_on_call, rpc__caller_on_call, rpc__page_on_call,

@@ -74,8 +74,9 @@ static enum status send_created(struct rpc_watch *watch, int64_t newest) {
 static void end_compacted(struct rpc_watch *watch, const struct watch_answer *answer) {
     char detail[128];
     (void)snprintf(detail, sizeof detail,
-                   "revisions before %" PRId64 " were compacted: read the keys, then watch again",
-                   answer->compact_revision);
+                   "revisions before %" PRId64 " %s: read the keys, then watch again",
+                   answer->compact_revision,
+                   answer->is_hidden ? "are hidden from this user" : "were compacted");
     rpc__stream_end(watch->stream, GRPC_STATUS_OUT_OF_RANGE, detail);
 }
 

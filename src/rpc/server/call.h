@@ -44,6 +44,7 @@ struct rpc__answer {
     raft_term term;
     uint64_t cluster_id;
     uint64_t rights;        /* set by rpc__ask_right(), as in kv_auth_response */
+    int64_t hidden_until;   /* likewise */
     uint64_t users_version; /* likewise: the decision is at least this current */
 };
 

@@ -37,7 +37,8 @@ static void on_response(struct rpc_call *call, const struct kv_response *respons
         atomic_store(&call->queue->server->knows_users, true);
     if (response->status == STATUS_OK)
         rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                      .rights = response->auth.rights});
+                                                      .rights = response->auth.rights,
+                                                      .hidden_until = response->auth.hidden_until});
     else
         rpc__kv_reply(call, response);
 }

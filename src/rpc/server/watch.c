@@ -215,8 +215,9 @@ static void refuse(struct rpc_watch *watch, const struct rpc__answer *answer) {
         watch->api->refuse(watch, answer);
 }
 
-static void take_verdict(const struct wish *wish, const struct rpc__answer *answer) {
+static void take_verdict(struct wish *wish, const struct rpc__answer *answer) {
     struct rpc_watch *watch = wish->watch;
+    wish->wish.hidden_until = answer->hidden_until;
     watch->is_asking = false;
     if (answer->code == GRPC_STATUS_OK)
         begin_to_watch(watch, &wish->wish, answer->rights);
