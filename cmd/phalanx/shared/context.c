@@ -1,59 +1,49 @@
 #include "phalanx/shared/context.h"
 
 #include "base/variable.h"
-#include "os/text_file.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/context_file.h"
+#include "phalanx/shared/dotenv/dotenv.h"
 #include "phalanx/shared/host.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Holds a large bundle of CA certificates as text. */
-#define LINE_BYTES_MAX (1024 * 1024)
-
 static bool is_applied;
 static char applied_path[PATH_MAX];
 static const char *applied_user; /* NULL: the user is not from a context */
 
-/* A password or a file's name may end in a space, and `context save` writes it without quotes. */
-static const char *read_value(size_t index, char *text) {
-    if (index == CONTEXT_ADDR) {
-        variable_tidy(text, false);
-        return text;
-    }
-    text += strspn(text, " \t");
-    bool is_literal = index == CONTEXT_USER
-                          ? strchr(text, ':') && !strchr("\"'", text[0])
-                          : index >= CONTEXT_FIRST_PATH && access(text, F_OK) == 0;
-    return is_literal ? text : variable_unquote(text);
+/* CONTEXT_COUNT: a context has no such variable. */
+static size_t index_of(const char *name) {
+    size_t index = 0;
+    while (index < CONTEXT_COUNT && strcmp(name, cli_context_variables[index]) != 0)
+        index++;
+    return index;
 }
 
-static bool take_line(char *line) {
-    char *text = NULL;
-    const char *name = variable_split_line(line, &text);
-    if (name == NULL || name[0] == '\0')
-        return name != NULL;
-    for (size_t i = 0; i < CONTEXT_COUNT; i++)
-        if (strcmp(name, cli_context_variables[i]) == 0)
-            return setenv(name, read_value(i, text), true) == 0;
-    return false;
+/* Stored contexts have these values without any escapes: a password, a file's name, and a bundle of
+ * certificates that begins with a comment. */
+static bool is_verbatim(const char *name, const char *text) {
+    size_t index = index_of(name);
+    if (index == CONTEXT_USER)
+        return strchr(text, ':') != NULL && strchr("\"'", text[0]) == NULL;
+    bool is_bundle = text[0] == '"' && text[1] != '-' && strstr(text, "\\n-----END ") != NULL;
+    return index >= CONTEXT_FIRST_PATH && (is_bundle || access(text, F_OK) == 0);
 }
 
-static bool take_lines(FILE *file, const char *path) {
-    char *line = malloc(LINE_BYTES_MAX);
-    size_t number = 1;
-    bool is_valid = true;
-    CHECK(line != NULL);
-    while (fgets(line, LINE_BYTES_MAX, file) != NULL &&
-           (is_valid = (strchr(line, '\n') != NULL || feof(file)) && take_line(line)))
-        number++;
-    free(line);
-    is_valid = is_valid && !ferror(file);
-    if (!is_valid)
-        cli_error("%s, line %zu: must be like PHALANX_ADDR=host:port", path, number);
-    return is_valid;
+static bool set_variable(const struct cli_dotenv_variable *variable, struct failure *ret_refusal) {
+    size_t index = index_of(variable->name);
+    if (index == CONTEXT_COUNT)
+        return FAILURE(ret_refusal, false, "line %zu: must be like PHALANX_ADDR=host:port",
+                       variable->line);
+    char *value = strdup(variable->value);
+    CHECK(value != NULL);
+    if (index == CONTEXT_ADDR)
+        variable_tidy(value, false);
+    CHECK(setenv(variable->name, value, true) == 0);
+    free(value);
+    return true;
 }
 
 static void forget_credentials(void) {
@@ -64,37 +54,30 @@ static void forget_credentials(void) {
         CHECK(unsetenv(others[i]) == 0);
 }
 
-static char *find_user(FILE *file) {
-    char *line = NULL, *user = NULL;
-    for (size_t capacity = 0; getline(&line, &capacity, file) >= 0;) {
-        char *text = NULL;
-        const char *name = variable_split_line(line, &text);
-        if (name == NULL || strcmp(name, cli_context_variables[CONTEXT_USER]) != 0)
-            continue;
-        free(user);
-        user = strchr(text, ':') ? strdup(read_value(CONTEXT_USER, text)) : NULL;
-    }
-    free(line);
-    return user;
-}
-
 /* A copy of the flags may have another user, such as that of -source-user. */
 static char *reread_user(const char *user) {
     int fd = user == applied_user ? open(applied_path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
     if (fd < 0)
         return NULL;
-    FILE *file = text_file_open(fd);
-    char *found = find_user(file);
-    (void)fclose(file); /* read-only, so errors from either close are harmless */
-    (void)close(fd);
-    return found;
+    struct cli_dotenv file = {.is_verbatim = is_verbatim};
+    const char *found = cli_dotenv_read(&file, fd)
+                            ? cli_dotenv_find(&file, cli_context_variables[CONTEXT_USER])
+                            : NULL;
+    char *copy = found != NULL && strchr(found, ':') != NULL ? strdup(found) : NULL;
+    cli_dotenv_close(&file);
+    (void)close(fd); /* read-only, so an error is harmless */
+    return copy;
 }
 
 bool cli_context_read(int fd, const char *name, struct cli_flags *flags) {
-    FILE *file = text_file_open(fd);
+    struct cli_dotenv file = {.is_verbatim = is_verbatim};
     forget_credentials();
-    bool is_read = take_lines(file, name);
-    (void)fclose(file); /* read-only, so an error is harmless */
+    bool is_read = cli_dotenv_read(&file, fd);
+    for (const struct cli_dotenv_variable *v = file.variables; is_read && v != NULL; v = v->next)
+        is_read = set_variable(v, &file.refusal);
+    if (!is_read)
+        cli_error("%s, %s", name, file.refusal.text);
+    cli_dotenv_close(&file);
     cli_flags_read_variables(flags);
     return is_read;
 }

@@ -1,6 +1,7 @@
 #include "phalanx/shared/context_file.h"
 
 #include "phalanx/output/output.h"
+#include "phalanx/shared/dotenv/dotenv.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -21,14 +22,10 @@ const char *cli_context_variable(const char *name) {
 }
 
 void cli_context_print_variable(FILE *out, size_t index, const char *value) {
-    const char *quote = strchr(value, '\n') != NULL ? "\"" : "";
-    (void)fprintf(out, "%s=%s", cli_context_variables[index], quote);
-    for (; *value != '\0'; value++)
-        if (*value == '\n')
-            (void)fputs("\\n", out);
-        else
-            (void)fputc(*value, out);
-    (void)fprintf(out, "%s\n", quote);
+    const char *name = cli_context_variables[index];
+    /* A password or a file's name need not be UTF-8. context.c takes such a line as it stands. */
+    if (!cli_dotenv_print(out, bytes_of_text(name), bytes_of_text(value)))
+        (void)fprintf(out, "%s=%s\n", name, value);
 }
 
 const char *cli_context_path(const char *folder, const char *name, char path[static PATH_MAX]) {

@@ -1,4 +1,4 @@
-/* Named contexts. Each is a file of the CLI's connection variables, one NAME=value a line, in
+/* Named contexts. Each is a .env file of the CLI's connection variables, in
  * $XDG_CONFIG_HOME/phalanx/contexts. The symbolic link `current` beside that folder names the one
  * in use. */
 #ifndef PHALANX_CLI_CONTEXT_FILE_H
@@ -32,8 +32,8 @@ extern const char *const cli_context_variables[CONTEXT_COUNT];
 /* The value of a variable of the environment. Empty: it is not set. */
 const char *cli_context_variable(const char *name);
 
-/* Prints one line of a context. PEM text is quoted, so that a shell can read the line too, and its
- * line feeds become the two characters \n. */
+/* Prints one variable of a context. A shell can read an invitation's too: it leaves the \n of PEM
+ * text as two characters, which pem_read() accepts. */
 void cli_context_print_variable(FILE *out, size_t index, const char *value);
 
 /* Fills `path` with that of a file in the CLI's configuration, and returns it. */
