@@ -9,6 +9,7 @@ from support.keyed import OLD, Nodes, ask
 from support.preload import preloading
 from support.relay import Relay
 from support.shell import ERROR, OK, PRECONDITION, USAGE, run
+from support.team import Team
 from support.undo import Operator
 
 # isort: split
@@ -259,6 +260,65 @@ def refuses_files_that_git_ignores_unless_it_ignores_their_folder(story):
     in_hook = Operator(story, sh, GIT_DIR=".")
     in_hook.fails(ERROR, "push", conf, "app", says=["deep/a b.key is ignored by git"])
     expect(revision(sh) == 3 and len(changes(sh.json("push", conf, "app", "-include-private"))) == 2)
+
+
+@test
+def refuses_a_worktree_or_submodule_without_its_repository(story):
+    sh, folder = start(story)
+    write(folder, {"conf/a": b"1", "conf/prod.env": b"secret"})
+    conf = str(folder / "conf")
+
+    def is_refused():
+        for path in conf, str(folder):
+            sh.fails(ERROR, "push", path, "app", says=["cannot tell which files", "not a git repository"])
+
+    for place in folder, folder / "conf":  # the missing repository may have the rules, in info/exclude
+        (place / ".git").write_text("gitdir: /not/mounted\n")
+        is_refused()
+        (place / ".git").unlink()
+    (folder / ".git").symlink_to("/not/mounted")
+    is_refused()
+    (folder / ".git").unlink()
+    (folder / ".git").mkdir()  # an empty volume hides the repository
+    write(folder, {".gitignore": b"*.env\n"})
+    is_refused()
+    expect(revision(sh) == 1)
+    sh.ok("push", conf, "app", "-include-private")
+    (folder / ".git").rmdir()
+    sh.ok("push", conf, "archive")
+
+    subprocess.run(["git", "init", "-q", "--separate-git-dir", story.directory / "repository", folder], check=True)
+    below_ceiling = Operator(story, sh, GIT_CEILING_DIRECTORIES=str(folder))
+    below_ceiling.fails(ERROR, "push", conf, "app", says=["prod.env is ignored by git"])
+    (folder / "conf/prod.env").unlink()
+    below_ceiling.ok("push", conf, "mounted")
+
+
+@test
+def names_each_other_user_whose_change_it_replaces(story):
+    team, folder = Team(story), story.directory / "files"
+    ci, bob = (team.invite(name, "-write", "app") for name in ("ci", "bob"))
+    path = write(folder, dict.fromkeys(["KILL", "a", "b"], b"off"))
+    ci.ok("push", path, "app/prod")
+    bob.ok("put", "app/prod/KILL", "on")
+    bob.ok("put", "app/prod/b", "off")
+    team.root.ok("put", "app/prod/extra", "1")
+    write(folder, {"a": b"unrelated"})
+    expect(b"\nwould replace what the user bob has changed: app/prod/KILL\n" in ci("push", path, "app/prod", "-check")[1])
+    expect(bob.json("push", path, "app/prod", "-dry-run")["replaced"] == [{"user": "ci", "key": "app/prod/a"}])
+    expect(ci.ok("push", path, "app/prod", "-delete").decode().splitlines()[3:-1] == [
+        "replaced what the user bob has changed: app/prod/KILL",
+        "replaced what the user root has changed: app/prod/extra"])
+    expect(b"user" not in ci.ok("push", write(folder, {"a": b"own"}), "app/prod"))
+    bob.ok("put", "app/staging/a", "new")
+    expect(b"the user ci has changed: app/prod/a\n" in bob.ok("cp", "app/staging", "app/prod"))
+
+
+@test
+def the_holder_of_the_cluster_key_is_no_stranger_to_itself(story):
+    root = Team(story, has_auth=False).root
+    for value in b"1", b"2":
+        expect(root.json("push", write(story.directory / "files", {"a": value}), "app")["replaced"] == [])
 
 
 @test

@@ -130,7 +130,7 @@ static bool is_one_of(struct bytes name, const char *names) {
 }
 
 static bool names_file(struct bytes placeholder) {
-    return is_one_of(placeholder, " FILE DIR FILE|USER CMD ");
+    return is_one_of(placeholder, " FILE DIR DIR|FILE FILE|USER CMD ");
 }
 
 static void add_flag_values(struct cli_offers *offers, struct line *line) {

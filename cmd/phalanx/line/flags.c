@@ -100,9 +100,10 @@ static const char *set_user(struct cli_flags *flags, const char *text) {
 
 static const char *set_output(struct cli_flags *flags, const char *text) {
     flags->is_json = strcmp(text, "json") == 0;
+    flags->is_env = strcmp(text, "env") == 0;
     bool is_text =
         strcmp(text, "text") == 0 || strcmp(text, "simple") == 0 || strcmp(text, "table") == 0;
-    return flags->is_json || is_text ? NULL : "text or json";
+    return flags->is_json || flags->is_env || is_text ? NULL : "text or json";
 }
 
 static const char *set_timeout(struct cli_flags *flags, const char *text) {
@@ -359,7 +360,8 @@ static const struct {
                             SWITCH(is_recursive)},
     [CLI_FLAG_DRY_RUN] = {{"dry-run", NULL, NULL, "list the keys, and change nothing"},
                           SWITCH(is_dry_run)},
-    [CLI_FLAG_DELETE] = {{"delete", NULL, NULL, "also delete the keys that have no file"},
+    [CLI_FLAG_DELETE] = {{"delete", NULL, NULL,
+                          "also delete the keys that have no file or variable"},
                          SWITCH(deletes)},
     [CLI_FLAG_HEX] = {{"hex", NULL, NULL, "write keys and values as hexadecimal digits"},
                       .set = set_hex},

@@ -6,6 +6,7 @@
 #include "phalanx/client/pager.h"
 #include "phalanx/commands.h"
 #include "phalanx/line/argument.h"
+#include "phalanx/migration/export_env.h"
 #include "phalanx/migration/from_etcd.h"
 #include "phalanx/migration/from_text.h"
 #include "phalanx/migration/import.h"
@@ -189,6 +190,8 @@ static bool read_selection(const struct cli_invocation *invocation,
 
 enum cli_exit cli_run_export(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
+    if (flags->is_env)
+        return cli_export_env(invocation);
     struct cli_argument prefix = {0};
     bool is_valid = read_selection(invocation, &prefix);
     uint8_t *memory = malloc(prefix.bytes.len + 1);

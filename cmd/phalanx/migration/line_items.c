@@ -1,7 +1,9 @@
 /* Reads items from lines: a key, a tab and a value, and for a key with a lease a third column. */
 #include "base/failure.h"
+#include "base/variable.h"
 #include "phalanx/migration/items.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/dotenv/dotenv.h"
 #include "phalanx/shared/export_format.h"
 
 #include <stdlib.h>
@@ -127,11 +129,19 @@ static bool take_lease(struct reader *r, char *value, struct cli_item *item) {
                                      "the value. Remove them, write a tab as \\t");
 }
 
+static bool is_assignment(const char *line) {
+    struct bytes name;
+    return variable_split(line, &name) != NULL && cli_dotenv_is_name(name);
+}
+
 static const char *problem_without_tab(const char *line) {
     if (strncmp(line, "```", 3) == 0)
         return "it is a fence of Markdown: remove it";
     if (strncmp(line, "//", 2) == 0)
         return "it has no tab, and only # begins a comment";
+    if (is_assignment(line))
+        return "it has no tab, and looks like a line of a .env file, which `phalanx push FILE "
+               "PREFIX` reads";
     return "must be a key, a tab and a value as `phalanx export` writes them, but has no tab";
 }
 

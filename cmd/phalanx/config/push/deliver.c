@@ -12,15 +12,17 @@ enum cli_exit push_delivery_init(struct push_delivery *d, const char *command,
     *d = (struct push_delivery){
         .flags = flags,
         .waits = flags->given & CLI_FLAG_BIT(CLI_FLAG_WAIT),
+        .absence = "are not in the source",
         .source.command = command,
         .changes = {&d->source, .deletes = flags->deletes, .may_split = flags->may_split,
-                    .is_dry_run = flags->is_dry_run, .wants_old_values = flags->wants_diff},
+                    .is_dry_run = flags->is_dry_run || flags->fails_on_difference,
+                    .wants_old_values = flags->wants_diff},
     };
     if ((flags->given & CLI_FLAG_BIT(CLI_FLAG_HOSTS)) && (!d->waits || flags->hosts_min == 0))
         return CLI_USAGE("%s: -hosts needs -wait, and must be at least 1", command);
-    if (d->waits && flags->is_dry_run)
-        return CLI_USAGE("%s: give either -wait or -dry-run; `phalanx mirrors` lists the hosts",
-                         command);
+    if (d->waits && d->changes.is_dry_run)
+        return CLI_USAGE("%s: give either -wait or %s; `phalanx mirrors` lists the hosts", command,
+                         flags->is_dry_run ? "-dry-run" : "-check");
     return CLI_EXIT_OK;
 }
 
@@ -70,6 +72,7 @@ static void print_json(const struct push_delivery *d) {
         json_close(&json, '}');
     }
     json_close(&json, ']');
+    push_authors_json(&d->authors, &json);
     json_u64(&json, "kept_keys", c->kept_count);
     json_u64(&json, has_files(d) ? "skipped_files" : "skipped_keys", c->skipped_count);
     json_bool(&json, "dry_run", c->is_dry_run);
@@ -90,9 +93,9 @@ static bool print_text(const struct push_delivery *d) {
         putchar('\n');
         shows_diffs = shows_diffs && cli_diff_print(d->source.command, &before, &after);
     }
+    push_authors_print(&d->authors, c->is_dry_run);
     if (c->kept_count > 0 && !c->deletes && !c->is_move)
-        printf("%zu keys %s, and stay without -delete\n", c->kept_count,
-               has_files(d) ? "have no file" : "are not in the source");
+        printf("%zu keys %s, and stay without -delete\n", c->kept_count, d->absence);
     if (was_split(c))
         printf("split into revisions %" PRId64 "-%" PRId64 "\n", c->first_revision, c->revision);
     if (c->count == 0)
@@ -171,8 +174,18 @@ enum cli_exit push_compare(struct push_delivery *d, struct cli_caller *caller) {
     return end == CLI_EXIT_OK ? tell(d, cli_changes_find(&d->changes, caller, 0)) : end;
 }
 
+/* A move replaces keys only on request, and deletes nothing but its own source. */
+static enum cli_exit find_authors(struct push_delivery *d, struct cli_caller *caller) {
+    return d->changes.is_move ? CLI_EXIT_OK
+                              : push_authors_find(&d->authors, &d->changes, caller, d->flags);
+}
+
+/* -check reports any difference, also one that is too large for one revision. */
 enum cli_exit push_commit(struct push_delivery *d, struct cli_caller *caller) {
-    enum cli_exit end = tell(d, cli_changes_commit(&d->changes, caller));
+    bool is_check = d->flags->fails_on_difference;
+    enum cli_exit end = find_authors(d, caller);
+    if (end == CLI_EXIT_OK && !is_check)
+        end = tell(d, cli_changes_commit(&d->changes, caller));
     if (end != CLI_EXIT_OK)
         return end;
     if (d->flags->is_json)
@@ -180,7 +193,7 @@ enum cli_exit push_commit(struct push_delivery *d, struct cli_caller *caller) {
     else if (!print_text(d))
         end = CLI_EXIT_ERROR;
     suggest_undo(d);
-    return end;
+    return end == CLI_EXIT_OK && is_check && d->changes.count > 0 ? CLI_EXIT_PRECONDITION : end;
 }
 
 enum cli_exit push_wait(struct push_delivery *d) {

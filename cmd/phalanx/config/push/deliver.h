@@ -2,14 +2,17 @@
 #ifndef PHALANX_CLI_PUSH_DELIVER_H
 #define PHALANX_CLI_PUSH_DELIVER_H
 
+#include "phalanx/config/push/authors.h"
 #include "phalanx/config/push/rollout.h"
 
 /* After push_delivery_init(), the caller reads `source`, and sets `changes.target`. */
 struct push_delivery {
     const struct cli_flags *flags;
     bool waits;
+    const char *absence; /* completes "3 keys ...", for those that the source lacks */
     struct cli_folder source;
     struct cli_changes changes;
+    struct push_authors authors;
     struct push_rollout rollout;
 };
 
@@ -22,7 +25,8 @@ static inline bool push_overwrites(const struct cli_write *write) {
     return !write->is_delete && write->mod_revision != 0;
 }
 
-/* Each step explains its failure on stderr. The first one writes nothing. */
+/* Each step explains its failure on stderr. The first one writes nothing. Under -check, the
+ * second one returns CLI_EXIT_PRECONDITION if there is a difference. */
 enum cli_exit push_compare(struct push_delivery *delivery, struct cli_caller *caller);
 enum cli_exit push_commit(struct push_delivery *delivery, struct cli_caller *caller);
 enum cli_exit push_wait(struct push_delivery *delivery);

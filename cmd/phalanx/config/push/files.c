@@ -30,7 +30,7 @@ struct walk {
     size_t linked_count;
     bool has_executable;
     mode_t root_mode;
-    bool has_gitignore;
+    bool may_have_rules; /* by which git ignores files */
     struct failure git_failure;
     size_t secret_count; /* files that are private or ignored */
     struct failure secrets;
@@ -117,12 +117,15 @@ static bool is_in_ignored(const char *path) {
 static void ask_git(struct walk *walk, int fd, const struct entry *directory) {
     char *path = NULL;
     struct bytes names = {0};
-    walk->has_gitignore |= faccessat(fd, ".gitignore", F_OK, 0) == 0;
-    if (walk->includes_private || (directory->parent && faccessat(fd, ".git", F_OK, 0) != 0))
+    struct stat info;
+    walk->may_have_rules |= faccessat(fd, ".gitignore", F_OK, 0) == 0;
+    if (walk->includes_private ||
+        (directory->parent && fstatat(fd, ".git", &info, AT_SYMLINK_NOFOLLOW) != 0))
         return;
     const char *slash = directory->parent ? "/" : "";
     CHECK(asprintf(&path, "%s%s%s", walk->root_path, slash, directory->name) > 0);
     bool is_listed = push_git_list_ignored(path, &walk->folder->arena, &names, &walk->git_failure);
+    walk->may_have_rules |= !is_listed && push_git_is_linked(path); /* in the missing repository */
     for (size_t at = 0, len = 0; is_listed && at < names.len; at += len + 1) {
         char name[PATH_MAX];
         const char *listed = (const char *)names.data + at;
@@ -144,9 +147,9 @@ static bool check_secrets(const struct walk *walk) {
         return false;
     }
     if (walk->git_failure.text[0] != '\0' &&
-        (walk->has_gitignore || push_has_above(walk->root_path, ".gitignore"))) {
-        cli_error("push: nothing was changed: cannot tell which files of %s git ignores (%s); add "
-                  "-include-private to push all of them",
+        (walk->may_have_rules || push_has_above(walk->root_path, ".gitignore"))) {
+        cli_error("push: nothing was changed: cannot tell which files of %s git ignores (%s); push "
+                  "the output of `git archive`, or add -include-private to push all of them",
                   walk->path, walk->git_failure.text);
         return false;
     }
@@ -276,11 +279,6 @@ static bool read_directory(struct walk *walk, int fd, const struct entry *direct
     return is_read;
 }
 
-static int name_order(const void *first, const void *second) {
-    const struct cli_folder_item *a = first, *b = second;
-    return bytes_compare(a->name, b->name);
-}
-
 bool push_files_read(const char *path, bool includes_private, struct cli_folder *folder) {
     struct walk walk = {path, folder, includes_private,
                         .root = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
@@ -295,8 +293,6 @@ bool push_files_read(const char *path, bool includes_private, struct cli_folder 
     if (is_read && walk.has_executable)
         cli_error("push: hosts get files without the executable bit. Run a script through its "
                   "interpreter, or add `chmod +x FILE` to the mirror's -check or -exec");
-    if (folder->count > 0)
-        qsort(folder->items, folder->count, sizeof *folder->items, name_order);
     return is_read;
 }
 

@@ -4,7 +4,7 @@
 
 #include "phalanx/shared/folder/folder.h"
 
-/* Follows symbolic links that stay inside the directory. `.git` and a mirror's own files are
+/* Adds the items in no order. Follows symbolic links that stay inside the directory. `.git` and a mirror's own files are
  * ignored. A special file, an empty submodule or a bad link becomes an item with an omission, and
  * is named on stderr.
  *

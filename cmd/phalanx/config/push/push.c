@@ -1,12 +1,16 @@
-/* push: writes the files of a directory as the keys of a folder. */
+/* push: writes the files of a directory, or the variables of a .env file, as the keys of a folder. */
 #include "phalanx/commands.h"
 #include "phalanx/config/push/deliver.h"
+#include "phalanx/config/push/env_file.h"
 #include "phalanx/config/push/files.h"
 #include "phalanx/config/push/git.h"
 #include "phalanx/output/output.h"
 
+#include <stdlib.h>
+
 struct push {
-    const char *directory;
+    const char *path;
+    bool is_env_file;
     struct push_delivery delivery;
     size_t stale_count; /* kept keys that the hosts get in place of the directory's files */
 };
@@ -22,11 +26,11 @@ static void explain_kept(void *context, const struct cli_folder_item *skipped,
     if (skipped && stored->lease == 0) {
         p->stale_count += !push_is_submodule(skipped);
         reason = "its file was skipped, so the hosts keep the old content";
-    } else if (!skipped &&
+    } else if (!skipped && !p->is_env_file &&
                (cli_changes_item_above(c, key) || push_has_files_below(c->source, name))) {
         p->stale_count++;
         reason = "a host cannot have a file and a folder of the same name";
-    } else if (c->deletes) {
+    } else if (c->deletes && stored->lease != 0) {
         reason = "it has a lease";
     }
     if (reason != NULL)
@@ -41,7 +45,7 @@ static bool may_push(const struct push *p) {
     if (d->changes.deletes && skipped_count == d->source.count) {
         cli_error("push: nothing was changed: %s has no files, so -delete would remove every key "
                   "under %s",
-                  p->directory, d->changes.target.path);
+                  p->path, d->changes.target.path);
         return false;
     }
     if (d->waits && skipped_count > 0) {
@@ -52,10 +56,24 @@ static bool may_push(const struct push *p) {
     return true;
 }
 
+static int name_order(const void *first, const void *second) {
+    const struct cli_folder_item *a = first, *b = second;
+    return bytes_compare(a->name, b->name);
+}
+
+static bool read_source(struct push *p) {
+    struct push_delivery *d = &p->delivery;
+    bool is_read = p->is_env_file
+                       ? push_env_file_read(p->path, &d->changes.target, &d->source)
+                       : push_files_read(p->path, d->flags->includes_private, &d->source);
+    if (is_read && d->source.count > 0)
+        qsort(d->source.items, d->source.count, sizeof *d->source.items, name_order);
+    return is_read;
+}
+
 static enum cli_exit push(void *context, struct cli_caller *caller) {
     struct push *p = context;
-    if (!push_files_read(p->directory, p->delivery.flags->includes_private, &p->delivery.source) ||
-        !may_push(p))
+    if (!read_source(p) || !may_push(p))
         return CLI_EXIT_ERROR;
     enum cli_exit end = push_compare(&p->delivery, caller);
     if (end == CLI_EXIT_OK)
@@ -72,14 +90,16 @@ static enum cli_exit push(void *context, struct cli_caller *caller) {
 
 enum cli_exit cli_run_push(const struct cli_invocation *invocation) {
     const struct bytes prefix = bytes_of_text(invocation->arguments[1]);
-    struct push p = {.directory = invocation->arguments[0]};
+    struct push p = {invocation->arguments[0],
+                     .is_env_file = push_is_env_file(invocation->arguments[0])};
     struct cli_changes *changes = &p.delivery.changes;
     enum cli_exit end = push_delivery_init(&p.delivery, "push", invocation->flags);
     if (end != CLI_EXIT_OK)
         return end;
-    if (p.directory[0] == '\0' || prefix.len == 0 ||
-        !cli_place_init(&changes->target, prefix, false))
-        return CLI_USAGE("push: give a DIR, and a PREFIX of 1 to %zu bytes", KEY_BYTES_MAX - 1);
+    if (p.path[0] == '\0' || prefix.len == 0 || !cli_place_init(&changes->target, prefix, false))
+        return CLI_USAGE("push: give a DIR or a FILE, and a PREFIX of 1 to %zu bytes",
+                         KEY_BYTES_MAX - 1);
+    p.delivery.absence = p.is_env_file ? "are not in the file" : "have no file";
     changes->visit_kept = explain_kept;
     changes->context = &p;
     push_git_forget_repository();

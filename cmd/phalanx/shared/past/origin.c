@@ -11,6 +11,11 @@
 /* Limit on the total size of the keys in one origins request, excluding the last key. */
 #define ORIGIN_KEY_BYTES_MAX (64 * KIB)
 
+/* With the event before it. Revision 0 stands for each key's own newest change. */
+static bool shares_origin(const struct kv_event *event) {
+    return event->item.mod_revision != 0 && event->item.mod_revision == event[-1].item.mod_revision;
+}
+
 enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
                                 const struct kv_event *events, size_t count,
                                 cli_origin_visit *visit, void *context, size_t *ret_count) {
@@ -20,7 +25,7 @@ enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
     size_t taken = 0;
     for (size_t bytes = 0; taken < count; taken++) {
         const struct kv_item *item = &events[taken].item;
-        if (taken > 0 && item->mod_revision == changes[request.change_count - 1].revision)
+        if (taken > 0 && shares_origin(&events[taken]))
             continue;
         if (request.change_count == KV_ORIGINS_MAX || bytes > ORIGIN_KEY_BYTES_MAX)
             break;
@@ -35,7 +40,7 @@ enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
         return CLI_EXIT_ERROR;
     }
     for (size_t i = 0, at = 0; i < taken; i++) {
-        at += events[i].item.mod_revision != changes[at].revision;
+        at += i > 0 && !shares_origin(&events[i]);
         visit(context, &events[i], &response.origins[at]);
     }
     *ret_count = taken;

@@ -1,0 +1,14 @@
+/* Reads the variables of a .env file, as the folder that `phalanx push` writes. */
+#ifndef PHALANX_CLI_PUSH_ENV_FILE_H
+#define PHALANX_CLI_PUSH_ENV_FILE_H
+
+#include "phalanx/shared/folder/folder.h"
+
+/* Whether the argument of `push` is such a file: `-` for stdin, or anything but a directory. */
+bool push_is_env_file(const char *path);
+
+/* Adds the items in no order. False: a line on stderr says why the file is refused, as it is if it sets no variable. */
+MUST_USE bool push_env_file_read(const char *path, const struct cli_place *target,
+                                 struct cli_folder *folder);
+
+#endif

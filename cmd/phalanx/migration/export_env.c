@@ -1,0 +1,84 @@
+#include "phalanx/migration/export_env.h"
+
+#include "phalanx/client/messages.h"
+#include "phalanx/output/output.h"
+#include "phalanx/shared/dotenv/dotenv.h"
+#include "phalanx/shared/folder/folder.h"
+#include "phalanx/shared/past/origin.h"
+#include "phalanx/shared/text.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+struct export {
+    const struct cli_invocation *invocation;
+    struct cli_folder folder;
+    FILE *draft;
+    size_t left_out_count;
+    struct bytes left_out; /* the first such key */
+};
+
+/* The names and values are those that `phalanx env` gives a program. */
+static bool add_item(struct export *e, const struct cli_folder_item *item) {
+    const struct bytes key = cli_place_key(&e->folder.place, item->name, &e->folder.arena);
+    const struct bytes name =
+        e->folder.place.is_key ? bytes_of_text(basename(e->folder.place.path)) : item->name;
+    const struct bytes value = cli_text_bare_line(item->value);
+    if (!cli_dotenv_is_name(name)) {
+        e->left_out = e->left_out_count++ == 0 ? key : e->left_out;
+        return true;
+    }
+    if (!cli_dotenv_print(e->draft, name, value)) {
+        cli_error(
+            "export: programs would not read the value of %s from a .env file alike: it is "
+            "no UTF-8 text, or has \\$ beside a quote or an escape. Export without -o env, or "
+            "use `phalanx env`",
+            cli_quote_key(key).text);
+        return false;
+    }
+    return true;
+}
+
+static enum cli_exit write_draft(void *context, struct cli_caller *caller) {
+    struct export *e = context;
+    const struct bytes name = bytes_of_text(e->invocation->arguments[0]);
+    int64_t revision = 0;
+    enum cli_exit end = cli_revision_find(caller, "export", e->invocation->flags, &revision);
+    if (end == CLI_EXIT_OK)
+        end = cli_folder_find(&e->folder, caller, name, revision);
+    for (size_t i = 0; end == CLI_EXIT_OK && i < e->folder.count; i++)
+        end = add_item(e, &e->folder.items[i]) ? CLI_EXIT_OK : CLI_EXIT_ERROR;
+    if (end != CLI_EXIT_OK)
+        return end;
+    if (e->left_out_count == e->folder.count) {
+        cli_error("export: %s has no key that is named like a variable", cli_quote_key(name).text);
+        return CLI_EXIT_NOT_FOUND;
+    }
+    if (e->left_out_count > 0)
+        cli_error("export: warning: left out %zu of the keys, such as %s: a .env file has no "
+                  "subfolders, and only names of variables",
+                  e->left_out_count, cli_quote_key(e->left_out).text);
+    return CLI_EXIT_OK;
+}
+
+enum cli_exit cli_export_env(const struct cli_invocation *invocation) {
+    const struct cli_flags *flags = invocation->flags;
+    if (invocation->argument_count == 0 || invocation->arguments[0][0] == '\0' ||
+        flags->prefix != NULL || flags->encoding != CLI_RAW)
+        return CLI_USAGE("export: -o env needs a key or folder X, and takes no -prefix, -hex or "
+                         "-base64");
+    char *text = NULL;
+    size_t len = 0;
+    struct export e = {invocation, {.command = "export"}, .draft = open_memstream(&text, &len)};
+    CHECK(e.draft != NULL);
+    enum cli_exit end = cli_caller_run(flags, write_draft, &e);
+    CHECK(fclose(e.draft) == 0);
+    /* The format has no escapes for the control characters on which a terminal would act. */
+    if (end == CLI_EXIT_OK && isatty(STDOUT_FILENO))
+        cli_print_text(stdout, bytes_of(text, len));
+    else if (end == CLI_EXIT_OK)
+        (void)fputs(text, stdout); /* errors are reported at exit */
+    free(text);
+    arena_close(&e.folder.arena);
+    return end;
+}
