@@ -72,6 +72,8 @@ static struct rpc_listener_config listener_config(const struct server *s,
         config.keepalive_timeout_ms = s->settings->grpc_keepalive_timeout_ms;
     }
     bool has_peers = listener->services & SETTINGS_SERVES_PEERS;
+    /* A tunnel between regions may silently drop larger packets. */
+    config.has_small_segments = has_peers && s->settings->node_region[0] != '\0';
     if (listener->services & SETTINGS_SERVES_GRPC)
         config.services = has_peers ? rpc_all_services : rpc_client_services;
     else if (has_peers)

@@ -52,6 +52,7 @@ struct rpc__listener {
     int ports[PORTS_MAX];
     size_t port_count;
     struct rpc__socket_file file;
+    bool has_small_segments;
     int epoll;
     int stop;  /* an eventfd */
     int spare; /* a descriptor kept for what cannot be accepted otherwise */
@@ -71,18 +72,24 @@ struct rpc__listener {
 
 /* ---- Addresses ------------------------------------------------------------------------------- */
 
+/* Every IPv6 path carries packets of 1,280 bytes, of which the IPv6 and TCP headers take 60. */
+#define SMALL_SEGMENT_BYTES 1220
+
 static void set_option(int fd, int level, int name, int value) {
     (void)setsockopt(fd, level, name, &value, sizeof value); /* absent: no matter */
 }
 
 /* The socket, or -1 and errno. */
-static int listen_at(const struct sockaddr *address, socklen_t len) {
+static int listen_at(const struct rpc__listener *listener, const struct sockaddr *address,
+                     socklen_t len) {
     int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -1;
     set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
     set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
     set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, UNACKNOWLEDGED_MS);
+    if (listener->has_small_segments)
+        set_option(fd, IPPROTO_TCP, TCP_MAXSEG, SMALL_SEGMENT_BYTES);
     if (address->sa_family == AF_INET6)
         set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 0);
     if (bind(fd, address, len) == 0 && listen(fd, SOMAXCONN) == 0)
@@ -107,9 +114,9 @@ static uint16_t port_of(int fd) {
 static enum status listen_everywhere(struct rpc__listener *listener, uint16_t port) {
     const struct sockaddr_in6 all = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
     const struct sockaddr_in all_v4 = {.sin_family = AF_INET, .sin_port = htons(port)};
-    int fd = listen_at((const struct sockaddr *)&all, sizeof all);
+    int fd = listen_at(listener, (const struct sockaddr *)&all, sizeof all);
     if (fd < 0 && (errno == EAFNOSUPPORT || errno == EADDRNOTAVAIL))
-        fd = listen_at((const struct sockaddr *)&all_v4, sizeof all_v4);
+        fd = listen_at(listener, (const struct sockaddr *)&all_v4, sizeof all_v4);
     if (fd < 0)
         return errno == EADDRINUSE ? STATUS_BUSY : STATUS_INVALID;
     listener->ports[listener->port_count++] = fd;
@@ -131,7 +138,7 @@ static enum status listen_at_all(struct rpc__listener *listener, const struct ad
         set_port(info->ai_addr, port);
         if (listener->port_count == PORTS_MAX)
             return STATUS_INVALID;
-        int fd = listen_at(info->ai_addr, info->ai_addrlen);
+        int fd = listen_at(listener, info->ai_addr, info->ai_addrlen);
         if (fd < 0 && errno == EADDRINUSE)
             return STATUS_BUSY;
         if (fd < 0)
@@ -394,10 +401,12 @@ void rpc__listener_start(struct rpc__listener *listener, rpc__listener_take *tak
     listener->thread = thread_start("listener", run, listener);
 }
 
-enum status rpc__listener_new(const char *addresses, struct rpc__listener **ret_listener) {
+enum status rpc__listener_new(const char *addresses, bool has_small_segments,
+                              struct rpc__listener **ret_listener) {
     struct rpc__listener *listener = calloc(1, sizeof *listener);
     if (listener == NULL)
         return STATUS_NO_MEMORY;
+    listener->has_small_segments = has_small_segments;
     TAILQ_INIT(&listener->newcomers);
     TAILQ_INIT(&listener->queue);
     enum status status = listen_at_each(listener, addresses);

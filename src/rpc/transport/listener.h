@@ -17,11 +17,13 @@
 struct rpc__listener;
 
 /* Bind one Unix socket, or TCP addresses with commas. Nothing is accepted before
- * rpc__listener_start().
+ * rpc__listener_start(). With `has_small_segments`, both ends of each connection send packets of at
+ * most 1,280 bytes.
  *
  * STATUS_BUSY     a port is taken.
  * STATUS_INVALID  one is not host:port, or not an address of this host, or not allowed. */
-MUST_USE enum status rpc__listener_new(const char *addresses, struct rpc__listener **ret_listener);
+MUST_USE enum status rpc__listener_new(const char *addresses, bool has_small_segments,
+                                       struct rpc__listener **ret_listener);
 
 /* The bound port of the first address; 0 for a Unix socket. */
 int rpc__listener_port(const struct rpc__listener *listener);

@@ -33,7 +33,7 @@ static int set_up(void **state) {
     world.admission = admission_new(512 * MIB, NULL);
     rpc__connections_bound(world.admission);
     assert_int_equal(pipe(world.taken), 0);
-    assert_int_equal(rpc__listener_new("127.0.0.1:0", &world.listener), STATUS_OK);
+    assert_int_equal(rpc__listener_new("127.0.0.1:0", false, &world.listener), STATUS_OK);
     rpc__listener_start(world.listener, take, NULL);
     return 0;
 }
