@@ -1,6 +1,7 @@
 /* Which voter should lead. A leader transfers its leadership (thesis 3.10) if it cannot write, or
  * writes far more slowly than others. It does so only where that helps: the fitter voters must make
- * a quorum without it. Voters report their fitness with each answer to a heartbeat. */
+ * a quorum without it. A leader whose state is damaged needs only one fit voter. Voters report their
+ * fitness with each answer to a heartbeat. */
 #include "raft/internal.h"
 
 /* A write that takes less than 1/SLOW_SHARE of an election timeout is fast enough. */
@@ -82,22 +83,42 @@ struct candidate {
     struct raft_fitness fitness;
 };
 
+/* It has answered a heartbeat, so its fitness is known. */
+static bool has_reported(const struct raft *r, const struct raft_progress *peer) {
+    return peer && peer->acked_round != 0 && raft__is_heard(r, peer);
+}
+
 /* Whether the voter is fitter to lead than the candidate. A voter that this leader does not hear
  * cannot take over from it, but may well take over from another candidate. */
 static int fitter_vote(const void *context, raft_id id) {
     const struct candidate *c = context;
     const struct raft_progress *peer = raft__peer(c->r, id);
     const struct raft_fitness other = peer ? peer->fitness : raft__fitness(c->r);
-    bool is_heard = peer && peer->acked_round != 0 && raft__is_heard(c->r, peer);
-    if (id == c->id || is_unfit(&other) || (c->id == c->r->self && !is_heard))
+    if (id == c->id || is_unfit(&other) || (c->id == c->r->self && !has_reported(c->r, peer)))
         return -1;
     bool is_faster =
         is_slow(c->r, &c->fitness) && c->fitness.write_ms >= SLOW_FACTOR * other.write_ms;
     return is_unfit(&c->fitness) || is_faster ? 1 : -1;
 }
 
+static int storing_vote(const void *context, raft_id id) {
+    const struct raft *r = context;
+    const struct raft_progress *peer = raft__peer(r, id);
+    bool stores = id == r->self ? !r->is_full : has_reported(r, peer) && !peer->fitness.is_full;
+    return stores ? 1 : -1;
+}
+
+/* A node with a damaged state still stores entries, so it counts for its successor's quorum. */
+static bool has_undamaged_successor(const struct raft *r) {
+    const struct raft_progress *successor = raft__peer(r, raft_successor(r));
+    return has_reported(r, successor) && !is_unfit(&successor->fitness) &&
+           raft__quorum_tally(&r->configuration, storing_vote, r) == RAFT_TALLY_WON;
+}
+
 bool raft__others_are_fitter(const struct raft *r) {
     const struct candidate self = {r, r->self, raft__fitness(r)};
+    if (r->is_damaged)
+        return has_undamaged_successor(r);
     return raft__quorum_tally(&r->configuration, fitter_vote, &self) == RAFT_TALLY_WON;
 }
 

@@ -236,6 +236,23 @@ def a_diverged_leader_hands_over_and_is_not_chosen_again(story):
 
 
 @test
+def a_diverged_member_that_is_elected_while_another_is_down_hands_over(story):
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.leader()
+    odd, other = cluster.others(leader)
+    garble_put(story, cluster, {odd: WRONG_VALUE})
+    expect_reported(story, cluster, odd)
+    other.kill()
+    leader.put("later", "1")  # so only the diverged member can win the next election
+    leader.kill()
+    other.launch()
+    wait_until(lambda: "became leader" in odd.log(), 60, "that it is elected")
+    cluster.leader(among=[other])
+    for node in (odd, other):
+        expect_right_reads(story, node)
+
+
+@test
 def the_backup_restores_after_a_diverged_leader_is_repaired(story):
     archive = Archive(story)
     cluster = story.cluster(3, **STEADY, **archive.settings).start()

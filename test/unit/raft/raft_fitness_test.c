@@ -10,6 +10,7 @@
 
 static const struct raft_fitness fit = {0};
 static const struct raft_fitness full = {.is_full = true};
+static const struct raft_fitness damaged = {.is_damaged = true};
 
 /* A heartbeat's time passes, and the peers from 2 on answer the round. */
 static void beat(struct solo *s, const struct raft_fitness *peers, size_t count) {
@@ -97,6 +98,38 @@ static void leader_stays_where_nobody_could_write_without_it(void **state) {
     tell(&s, true, false);
     assert_int_equal(target(&s, (struct raft_fitness[]){fit, full}, 2), 0);
     assert_int_equal(raft_status(s.raft)->role, RAFT_LEADER);
+    solo_stop(&s);
+}
+
+/* The voters after `peers` are down. */
+static raft_id target_of_damaged(size_t voters, const struct raft_fitness *peers, size_t count) {
+    struct solo s;
+    solo_start_as_leader(&s, voters);
+    tell(&s, false, true);
+    raft_id id = target_within(5, &s, peers, count);
+    assert_int_equal(raft_status(s.raft)->role, RAFT_LEADER);
+    solo_stop(&s);
+    return id;
+}
+
+static void damaged_leader_transfers_leadership_while_a_voter_is_down(void **state) {
+    (void)state;
+    assert_int_equal(target_of_damaged(3, &fit, 1), 2);
+    assert_int_equal(target_of_damaged(5, (struct raft_fitness[]){damaged, fit}, 2), 3);
+}
+
+static void damaged_leader_stays_where_nobody_would_do_better(void **state) {
+    (void)state;
+    assert_int_equal(target_of_damaged(3, &damaged, 1), 0);
+    assert_int_equal(target_of_damaged(3, &full, 1), 0);
+    assert_int_equal(target_of_damaged(5, (struct raft_fitness[]){full, fit}, 2), 0);
+}
+
+static void healthy_leader_stays_while_a_voter_is_down(void **state) {
+    (void)state;
+    struct solo s;
+    solo_start_as_leader(&s, 3);
+    assert_int_equal(target(&s, &fit, 1), 0);
     solo_stop(&s);
 }
 
@@ -267,6 +300,9 @@ int main(void) {
         cmocka_unit_test(healthy_leader_stays),
         cmocka_unit_test(leadership_goes_to_one_that_has_room),
         cmocka_unit_test(leader_stays_where_nobody_could_write_without_it),
+        cmocka_unit_test(damaged_leader_transfers_leadership_while_a_voter_is_down),
+        cmocka_unit_test(damaged_leader_stays_where_nobody_would_do_better),
+        cmocka_unit_test(healthy_leader_stays_while_a_voter_is_down),
         cmocka_unit_test(leader_that_writes_far_more_slowly_transfers_leadership),
         cmocka_unit_test(voter_can_lead_unless_its_disk_is_beyond_the_limit),
         cmocka_unit_test(leader_among_equally_slow_ones_stays),
