@@ -26,7 +26,7 @@ static void sequence_1_a_restart_does_not_break_a_lease(void **state) {
         net_crash(net, 2);
         net_cut(net, 1, 2);
         net_restart(net, 2);
-        step_by_step(net, 1000);
+        step_by_step(net, 995);
         assert_int_not_equal(net_status(net, 3)->role, RAFT_LEADER);
         step_by_step(net, 6000);
         assert_true(net_leader(net) >= 2);

@@ -70,6 +70,17 @@ static void do_leases(struct story *s) {
         net_node(s->net, id)->has_lease_reads = strcmp(rest(s, 0), "on") == 0;
 }
 
+/* rule <id> on|off: whether this node knows of a read rule, and so needs a lease when it leads */
+static void do_rule(struct story *s) {
+    bool has_rule = strcmp(rest(s, 1), "on") == 0;
+    net_plan(s->net, number(s, 0), (struct raft_plans){.needs_no_lease = !has_rule});
+}
+
+/* reset <id> <peer>: the node sees its connection to the peer break */
+static void do_reset(struct story *s) {
+    net_reset(s->net, number(s, 0), number(s, 1));
+}
+
 static void do_elect(struct story *s) {
     net_elect(s->net, number(s, 0));
 }
@@ -176,7 +187,7 @@ static const struct {
     {"drop", do_drop},       {"slow", do_slow},       {"fast", do_fast},
     {"sync", do_sync},       {"crash", do_crash},     {"restart", do_restart},
     {"status", do_status},   {"shorten", do_shorten}, {"heartbeats", do_heartbeats},
-    {"leases", do_leases},
+    {"leases", do_leases},   {"rule", do_rule},       {"reset", do_reset},
 };
 
 static void run_command(struct story *s, char *line) {

@@ -46,6 +46,9 @@ static void cut_off_leader(struct net *net) {
         (void)net_transfer(net, leader, other); /* refused now and then */
     net_isolate(net, leader);
     net->is_cut[leader][other] = net_chance(net, 2) == 0;
+    for (raft_id id = 1; id <= net->node_count; id++)
+        if (is_up(net, id) && net_chance(net, 2) == 0)
+            net_reset(net, id, leader);
     for (int i = 0; i < 12; i++) {
         net_elapse(net, 100);
         if (net_leader(net) != 0)
@@ -103,6 +106,10 @@ static void some_proposals(struct net *net, raft_id id) {
 
 static void some_lease(struct net *net, raft_id id) {
     net_allow_lease(net, id, net_chance(net, 3) == 0 ? 0 : (raft_sets)net_chance(net, 16));
+    raft_id leader = net_leader(net);
+    if (leader != 0)
+        net_plan(net, leader,
+                 (struct raft_plans){.needs_no_lease = net_chance(net, 2) == 0, .successor = id});
 }
 
 static void some_trouble(struct net *net) {
@@ -162,6 +169,7 @@ static void heal(struct net *net) {
         net_disk_heal(net, id);
         if (!is_up(net, id))
             net_restart(net, id);
+        net_plan(net, id, (struct raft_plans){0});
     }
 }
 

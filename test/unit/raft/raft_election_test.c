@@ -168,6 +168,72 @@ static void a_vote_is_given_once_a_lost_leaders_lease_has_ended(void **state) {
     solo_stop(&s);
 }
 
+static void hear_without_lease(struct solo *s, uint64_t round, bool is_successor) {
+    struct raft_message heartbeat = from_heartbeat(2, 3, round, 0);
+    heartbeat.heartbeat.needs_no_lease = true;
+    heartbeat.heartbeat.is_successor = is_successor;
+    assert_int_equal(solo_receive(s, heartbeat), STATUS_OK);
+}
+
+static void the_successor_campaigns_as_soon_as_it_has_lost_its_leader(void **state) {
+    (void)state;
+    struct solo s;
+    solo_start_with_log(&s, 5, 3);
+    hear_without_lease(&s, 1, true);
+    assert_int_equal(raft_deadline_ms(s.raft), s.now_ms + SOLO_TIMEOUT_MS);
+    lose(&s, 2);
+    assert_int_equal(raft_deadline_ms(s.raft), s.now_ms);
+    hear_without_lease(&s, 2, false);
+    lose(&s, 2);
+    assert_true(raft_deadline_ms(s.raft) > s.now_ms);
+    solo_stop(&s);
+}
+
+/* Node 3 has lost the leader before this one. Returns whether it gets its answer. */
+static bool is_early_pre_vote_granted(raft_index last_index, bool hears_leader_again) {
+    struct solo s;
+    solo_start_with_log(&s, 5, 3);
+    hear_without_lease(&s, 1, false);
+    assert_int_equal(solo_receive(&s, from_pre_vote(3, 4, last_index, 3)), STATUS_OK);
+    solo_elapse(&s, SOLO_HEARTBEAT_MS);
+    assert_null(solo_sent(&s, RAFT_PRE_VOTE_ANSWER, 3));
+    if (hears_leader_again)
+        hear_without_lease(&s, 2, false);
+    lose(&s, 2);
+    solo_elapse(&s, 0);
+    const struct raft_message *answer = solo_sent(&s, RAFT_PRE_VOTE_ANSWER, 3);
+    bool is_granted = answer && answer->vote_answer.is_granted;
+    solo_stop(&s);
+    return is_granted;
+}
+
+static void an_early_pre_vote_is_answered_once_the_leader_is_lost(void **state) {
+    (void)state;
+    assert_true(is_early_pre_vote_granted(5, false));
+    assert_false(is_early_pre_vote_granted(4, false));
+}
+
+static void an_early_pre_vote_is_dropped_when_the_leader_is_heard(void **state) {
+    (void)state;
+    assert_false(is_early_pre_vote_granted(5, true));
+}
+
+/* A voter of 3.0 waits for the lease in any case, so it ignores this node's first pre-votes. */
+static void a_voter_with_the_longer_log_campaigns_again_when_the_others_may_vote(void **state) {
+    (void)state;
+    struct solo s;
+    solo_start_with_log(&s, 5, 3);
+    hear_without_lease(&s, 1, true);
+    lose(&s, 2);
+    for (uint64_t ms = 0; ms < LOST_WAIT_MS; ms += SOLO_HEARTBEAT_MS)
+        solo_elapse(&s, SOLO_HEARTBEAT_MS);
+    solo_forget(&s);
+    assert_int_equal(solo_receive(&s, from_pre_vote(3, 4, 4, 3)), STATUS_OK);
+    solo_elapse(&s, SOLO_TIMEOUT_MS / 20);
+    assert_non_null(solo_sent(&s, RAFT_PRE_VOTE, 3));
+    solo_stop(&s);
+}
+
 /* A late vote for another candidate of the term lies between: it sets the election timer anew. */
 static void a_leader_that_is_lost_twice_is_waited_for_as_long(void **state) {
     (void)state;
@@ -843,6 +909,10 @@ int main(void) {
         cmocka_unit_test(a_lost_leader_is_waited_for_until_its_lease_has_ended_and_little_more),
         cmocka_unit_test(those_who_lost_a_leader_take_turns),
         cmocka_unit_test(a_vote_is_given_once_a_lost_leaders_lease_has_ended),
+        cmocka_unit_test(the_successor_campaigns_as_soon_as_it_has_lost_its_leader),
+        cmocka_unit_test(an_early_pre_vote_is_answered_once_the_leader_is_lost),
+        cmocka_unit_test(an_early_pre_vote_is_dropped_when_the_leader_is_heard),
+        cmocka_unit_test(a_voter_with_the_longer_log_campaigns_again_when_the_others_may_vote),
         cmocka_unit_test(a_leader_that_is_lost_twice_is_waited_for_as_long),
         cmocka_unit_test(a_lost_peer_that_does_not_lead_changes_nothing),
         cmocka_unit_test(tells_why_it_campaigns),
