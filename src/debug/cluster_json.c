@@ -1,4 +1,5 @@
 /* /debug/cluster: the incidents and the client load of all members, ready to be drawn. */
+#include "debug/clients.h"
 #include "debug/pages.h"
 #include "debug/survey.h"
 
@@ -13,18 +14,8 @@ static void put_span(struct json *j, uint64_t from_ms, uint64_t until_ms) {
     json_known(j, "until_ms", until_ms == INCIDENTS_ONGOING ? NODE_UNKNOWN : until_ms);
 }
 
-static void put_other_members(struct json *j, const struct incidents_story *story,
-                              const struct incident *incident) {
-    for (size_t i = 0; i < story->fact_count; i++) {
-        const struct incidents_fact *fact = &story->facts[i];
-        if (fact->incident == incident && fact->is_cause &&
-            strcmp(fact->about, incident->cause.about) != 0)
-            json_text(j, NULL, fact->about);
-    }
-}
-
 static void put_fact(struct json *j, const struct incidents_story *story,
-                     const struct incident *incident, const struct incidents_fact *fact) {
+                     const struct incidents_fact *fact) {
     json_open(j, NULL, '{');
     json_text(j, "name", fact->name);
     json_text(j, "severity", node_severity_name(fact->severity));
@@ -33,24 +24,20 @@ static void put_fact(struct json *j, const struct incidents_story *story,
     json_text(j, "text", fact->text);
     put_span(j, fact->from_ms, fact->until_ms);
     json_open(j, "also_on", '[');
-    if (fact == &incident->cause)
-        put_other_members(j, story, incident);
+    for (size_t i = 0; i < story->fact_count; i++)
+        if (story->facts[i].original == fact)
+            json_text(j, NULL, story->facts[i].about);
     json_close(j, ']');
     json_close(j, '}');
 }
 
 static void put_incident(struct json *j, const struct incidents_story *story,
-                         const struct incident *incident) {
+                         const struct incidents_fact *lead) {
     json_open(j, NULL, '{');
     json_open(j, "facts", '[');
-    if (incident->worst)
-        put_fact(j, story, incident, incident->worst);
-    put_fact(j, story, incident, &incident->cause);
-    for (size_t i = 0; i < story->fact_count; i++) {
-        const struct incidents_fact *fact = &story->facts[i];
-        if (fact->incident == incident && !fact->is_cause && fact != incident->worst)
-            put_fact(j, story, incident, fact);
-    }
+    for (size_t i = 0; i < story->fact_count; i++)
+        if (story->facts[i].lead == lead && !story->facts[i].original)
+            put_fact(j, story, &story->facts[i]);
     json_close(j, ']');
     json_close(j, '}');
 }
@@ -59,8 +46,7 @@ static void put_incidents(struct json *j, const struct incidents_story *story, u
     size_t count = 0;
     json_open(j, "incidents", '[');
     for (size_t i = 0; i < story->incident_count; i++)
-        if (incident_lead(story->incidents[i])->from_ms <= until_ms &&
-            count++ < INCIDENTS_SHOWN_MAX)
+        if (story->incidents[i]->from_ms <= until_ms && count++ < INCIDENTS_SHOWN_MAX)
             put_incident(j, story, story->incidents[i]);
     json_close(j, ']');
     json_u64(j, "incident_count", count);
@@ -70,6 +56,8 @@ static void put_alerts(struct json *j, const struct incidents_story *story) {
     json_open(j, "alerts", '[');
     for (size_t i = 0; i < story->fact_count; i++) {
         json_open(j, NULL, '{');
+        json_text(j, "name", story->facts[i].name);
+        json_text(j, "about", story->facts[i].about);
         json_text(j, "severity", node_severity_name(story->facts[i].severity));
         put_span(j, story->facts[i].from_ms, story->facts[i].until_ms);
         json_close(j, '}');
@@ -94,51 +82,28 @@ static struct incidents_story story_of(const struct survey_result *result, uint6
 
 /* ---- Clients --------------------------------------------------------------------------------- */
 
-/* NULL: that member does not list the address. */
-static const struct node_client *find_client(const struct survey_member *asked,
-                                             const char *address) {
-    for (size_t i = 0; asked->testimony && i < asked->testimony->load.client_count; i++)
-        if (strcmp(asked->testimony->load.clients[i].address, address) == 0)
-            return &asked->testimony->load.clients[i];
-    return NULL;
-}
-
-/* Returns the new count. */
-static size_t add_client(struct node_client *sums, size_t count, const struct node_client *client) {
-    struct node_client *sum = sums;
-    while (sum < sums + count && strcmp(sum->address, client->address) != 0)
-        sum++;
-    if (sum == sums + count) {
-        *sum = *client;
-        return count + 1;
-    }
-    sum->per_1000s += client->per_1000s;
-    sum->current_per_1000s += client->current_per_1000s;
-    sum->current_bytes_per_s += client->current_bytes_per_s;
-    sum->streams += client->streams;
-    return count;
-}
-
 static int busiest_first(const void *left, const void *right) {
     const struct node_client *a = left, *b = right;
     if (a->current_per_1000s != b->current_per_1000s)
         return a->current_per_1000s < b->current_per_1000s ? 1 : -1;
     if (a->per_1000s != b->per_1000s)
         return a->per_1000s < b->per_1000s ? 1 : -1;
-    return strcmp(a->address, b->address);
+    return debug__compare_clients(a, b);
 }
 
 static void put_client(struct json *j, const struct survey_result *result,
                        const struct node_client *sum) {
     json_open(j, NULL, '{');
     json_text(j, "address", sum->address);
+    json_bytes(j, "user", bytes_of_text(sum->user));
     json_thousandths(j, "per_s", sum->current_per_1000s);
     json_thousandths(j, "mean_per_s", sum->per_1000s);
     json_u64(j, "bytes_per_s", sum->current_bytes_per_s);
     json_u64(j, "streams", sum->streams);
     json_open(j, "members", '[');
     for (size_t i = 0; i < result->count; i++) {
-        const struct node_client *client = find_client(&result->members[i], sum->address);
+        const struct testimony *t = result->members[i].testimony;
+        const struct node_client *client = t ? debug__find_client(&t->load, sum) : NULL;
         if (!client)
             continue;
         json_open(j, NULL, '{');
@@ -157,7 +122,7 @@ static void put_clients(struct json *j, const struct survey_result *result) {
     for (size_t i = 0; i < result->count; i++) {
         const struct testimony *t = result->members[i].testimony;
         for (size_t at = 0; t && at < t->load.client_count; at++)
-            count = add_client(sums, count, &t->load.clients[at]);
+            count = debug__add_client(sums, count, &t->load.clients[at]);
     }
     qsort(sums, count, sizeof sums[0], busiest_first);
     json_open(j, "clients", '[');

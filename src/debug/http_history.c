@@ -1,5 +1,6 @@
 #include "debug/http_history.h"
 
+#include "debug/clients.h"
 #include "debug/gzip.h"
 #include "debug/http_server.h"
 #include "debug/pages.h"
@@ -142,7 +143,7 @@ void debug__http_send_history(struct http_exchange *exchange, struct recorder *r
 /* ---- The cluster --------------------------------------------------------------------------- */
 
 /* What this node hides of its own load, it hides of the others' too. The debug port, which has no
- * viewer, also hides what a member's own port would refuse. */
+ * viewer, also hides the users, and what a member's own port would refuse. */
 static void restrict_loads(struct survey_result *result, const struct node_viewer *viewer,
                            bool hides_prefixes) {
     for (size_t i = 0; i < result->count; i++) {
@@ -154,7 +155,9 @@ static void restrict_loads(struct survey_result *result, const struct node_viewe
             testimony->load = (struct node_load){0};
         if (hides_prefixes)
             testimony->load.read_count = testimony->load.write_count = 0;
-        if (viewer && viewer->is_limited)
+        if (!viewer)
+            debug__hide_users(&testimony->load);
+        else if (viewer->is_limited)
             testimony->load.client_count = 0;
     }
 }

@@ -1,5 +1,6 @@
 /* What /debug/status says of the clients: what they call and why it fails, which keys they ask for,
  * and who asks the most. */
+#include "debug/clients.h"
 #include "debug/pages.h"
 
 /* So many of each kind are shown: the most frequent ones. */
@@ -48,6 +49,12 @@ static void put_client(struct json *j, const struct node_client *client) {
     json_close(j, '}');
 }
 
+static void put_addresses(struct json *j, struct node_load load) {
+    debug__hide_users(&load);
+    for (size_t i = 0; i < load.client_count; i++)
+        put_client(j, &load.clients[i]);
+}
+
 void debug__put_load(struct json *j, const struct node_load *load) {
     json_open(j, "load", '{');
     json_u64(j, "window_ms", NODE_LOAD_WINDOW_MS);
@@ -62,8 +69,7 @@ void debug__put_load(struct json *j, const struct node_load *load) {
     put_prefixes(j, "reads", load->reads, load->read_count, load->hides_prefixes);
     put_prefixes(j, "writes", load->writes, load->write_count, load->hides_prefixes);
     json_open(j, "clients", '[');
-    for (size_t i = 0; i < load->client_count; i++)
-        put_client(j, &load->clients[i]);
+    put_addresses(j, *load);
     json_close(j, ']');
     json_close(j, '}');
 }

@@ -47,8 +47,8 @@ struct incidents_fact {
     uint64_t from_ms;
     uint64_t until_ms;
     /* incidents_tell() sets these two. */
-    const struct incident *incident;
-    bool is_cause;
+    const struct incidents_fact *lead;     /* of its incident; NULL: it has not ended */
+    const struct incidents_fact *original; /* the same cause on another member; may be NULL */
 };
 
 /* A member and its record. Both lists are empty if it could not be asked. */
@@ -63,21 +63,13 @@ struct incidents_witness {
 
 /* ---- What follows from all records ----------------------------------------------------------- */
 
-struct incident {
-    struct incidents_fact cause;        /* if several members had it, it spans all their times */
-    const struct incidents_fact *worst; /* an effect that was graver; NULL: none was */
-};
-
-/* The fact that an incident is named after. */
-const struct incidents_fact *incident_lead(const struct incident *incident);
-
+/* An incident is a fact that has ended, and the lesser facts that overlap it and have ended too. */
 struct incidents_story {
     size_t fact_count;
-    struct incidents_fact *facts; /* each once: causes first, and then the oldest */
+    struct incidents_fact *facts; /* each once, the worst first */
     size_t incident_count;
-    struct incident **incidents; /* those that have ended: the worst first, and then the newest */
-    uint64_t outage_from_ms;     /* when the current outage began; 0: there is none */
-    struct incident *memory;
+    const struct incidents_fact **incidents; /* their leads: the worst first, then the newest */
+    uint64_t outage_from_ms;                 /* when the current outage began; 0: there is none */
 };
 
 /* Tells what has not ended before `from_ms`. Borrows the witnesses for the call. */

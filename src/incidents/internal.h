@@ -9,7 +9,7 @@
 #define ABSENCE "PhalanxVoterAway"
 #define NO_FAILURE_LEFT "PhalanxNoFailureLeft"
 
-/* Members sample their state this often, so a shorter pause in an outage or an absence is noise. */
+/* Members sample their state this often, so a shorter pause in a fact is noise. */
 #define PAUSE_MS 2000
 
 static inline bool is_named(const struct incidents_fact *fact, const char *name) {
@@ -28,6 +28,11 @@ static inline bool begins_by(const struct incidents_fact *fact, uint64_t until_m
 
 static inline int order_of(uint64_t a, uint64_t b) {
     return (a > b) - (a < b);
+}
+
+static inline int by_subject(const struct incidents_fact *a, const struct incidents_fact *b) {
+    int order = strcmp(a->name, b->name);
+    return order != 0 ? order : strcmp(a->about, b->about);
 }
 
 /* A list that grows. It starts zeroed, and its owner frees `list`. */

@@ -5,9 +5,6 @@
 
 #include <stdlib.h>
 
-/* A metric that leaves its range again so soon was not back to normal. */
-#define RELAPSE_MS 120000
-
 void incidents__add(struct incidents_facts *facts, const struct incidents_fact *fact) {
     if (facts->count == facts->capacity) {
         facts->capacity = 2 * facts->capacity + 16;
@@ -15,11 +12,6 @@ void incidents__add(struct incidents_facts *facts, const struct incidents_fact *
         CHECK(facts->list != NULL);
     }
     facts->list[facts->count++] = *fact;
-}
-
-static int by_subject(const struct incidents_fact *a, const struct incidents_fact *b) {
-    int order = strcmp(a->name, b->name);
-    return order != 0 ? order : strcmp(a->about, b->about);
 }
 
 /* The order is total, so that the order of the witnesses does not matter. */
@@ -42,8 +34,7 @@ static struct incidents_facts collect(const struct incidents_witness *witnesses,
 }
 
 static bool continues(const struct incidents_fact *earlier, const struct incidents_fact *fact) {
-    return by_subject(earlier, fact) == 0 &&
-           begins_by(fact, earlier->until_ms, is_of_availability(fact) ? PAUSE_MS : RELAPSE_MS);
+    return by_subject(earlier, fact) == 0 && begins_by(fact, earlier->until_ms, PAUSE_MS);
 }
 
 /* Every member records each finding that it hears of. The text is that of the last one to end. */
@@ -85,6 +76,5 @@ struct incidents_story incidents_tell(const struct incidents_witness *witnesses,
 void incidents_story_close(struct incidents_story *story) {
     free(story->facts);
     free(story->incidents);
-    free(story->memory);
     *story = (struct incidents_story){0};
 }

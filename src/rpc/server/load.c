@@ -167,11 +167,6 @@ struct rpc__identity rpc__identity_of(const struct rpc_call *call) {
     return who;
 }
 
-static int by_address(const void *left, const void *right) {
-    return strcmp(((const struct node_client_row *)left)->address,
-                  ((const struct node_client_row *)right)->address);
-}
-
 /* A client that has just become busy counts as much as one that has been busy for minutes. */
 static uint64_t busyness_of(const struct node_client *client) {
     return client->current_per_1000s > client->per_1000s ? client->current_per_1000s
@@ -189,27 +184,28 @@ static void rank(const struct node_client *client, struct node_load *to) {
         to->clients[at] = *client;
 }
 
-/* The report needs no login, so it adds up the users of each address. */
+static struct node_client client_of(const struct node_client_row *row, uint64_t span_ms) {
+    const uint64_t *measures = row->measures;
+    struct node_client client = {
+        .per_1000s = (measures[NODE_CALLS] + measures[NODE_MESSAGES]) * 1000000 / span_ms,
+        .bytes_per_s = measures[NODE_BYTES] * 1000 / span_ms,
+        .current_per_1000s = row->current_requests * 1000 / NODE_CURRENT_S,
+        .current_bytes_per_s = row->current_bytes / NODE_CURRENT_S,
+        .streams = measures[NODE_STREAMS],
+    };
+    memcpy(client.address, row->address, sizeof client.address);
+    memcpy(client.user, row->user, least(row->user_len, sizeof client.user - 1));
+    return client;
+}
+
 static void read_clients(struct rpc__clients *from, uint64_t now_ms, uint64_t span_ms,
                          struct node_load *to) {
     struct node_clients *list = rpc__clients_read(from, now_ms);
-    qsort(list->rows, list->count, sizeof list->rows[0], by_address);
-    struct node_client client = {0};
     to->client_count = 0;
     for (size_t i = 0; i < list->count; i++) {
-        const struct node_client_row *row = &list->rows[i];
-        const uint64_t *measures = row->measures;
-        client.per_1000s += (measures[NODE_CALLS] + measures[NODE_MESSAGES]) * 1000000 / span_ms;
-        client.bytes_per_s += measures[NODE_BYTES] * 1000 / span_ms;
-        client.current_per_1000s += row->current_requests * 1000 / NODE_CURRENT_S;
-        client.current_bytes_per_s += row->current_bytes / NODE_CURRENT_S;
-        client.streams += measures[NODE_STREAMS];
-        if (i + 1 < list->count && by_address(row, row + 1) == 0)
-            continue;
-        memcpy(client.address, row->address, sizeof client.address);
+        const struct node_client client = client_of(&list->rows[i], span_ms);
         if (client.address[0] != '\0' && client.per_1000s > 0)
             rank(&client, to);
-        client = (struct node_client){0};
     }
     free(list);
 }

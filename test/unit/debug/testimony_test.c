@@ -11,12 +11,13 @@ static uint8_t bytes[TESTIMONY_BYTES_MAX];
 
 static int fill(void **state) {
     (void)state;
-    sent = (struct testimony){.load = {.call_count = 1,
-                                       .calls = {{"KV/Put", 49000, 7}},
-                                       .write_count = 1,
-                                       .writes = {{"secret/", 7, 49000}},
-                                       .client_count = 1,
-                                       .clients = {{"10.0.0.1", .current_per_1000s = 49000}}}};
+    sent = (struct testimony){
+        .load = {.call_count = 1,
+                 .calls = {{"KV/Put", 49000, 7}},
+                 .write_count = 1,
+                 .writes = {{"secret/", 7, 49000}},
+                 .client_count = 1,
+                 .clients = {{"10.0.0.1", .user = "ann", .current_per_1000s = 49000}}}};
     testimony_add_change(&sent, (struct incidents_change){70000, INCIDENTS_SERVING});
     testimony_add_fact(&sent,
                        &(struct incidents_fact){"PhalanxSlowDisk", .text = "slow", .from_ms = 80000,
@@ -47,6 +48,7 @@ static void arrives_in_the_time_of_the_receiver(void **state) {
     assert_string_equal(received.load.calls[0].method, "KV/Put");
     assert_int_equal(received.load.writes[0].prefix_len, 7);
     assert_int_equal(received.load.clients[0].current_per_1000s, 49000);
+    assert_string_equal(received.load.clients[0].user, "ann");
 }
 
 static void hidden_prefixes_do_not_leave_the_node(void **state) {
@@ -55,10 +57,11 @@ static void hidden_prefixes_do_not_leave_the_node(void **state) {
     assert_null(memmem(bytes, encode(), "secret/", 7));
 }
 
-static void a_truncated_one_is_refused(void **state) {
+static void a_truncated_one_is_refused_unless_only_its_users_are_missing(void **state) {
     (void)state;
-    for (size_t len = encode(); len > 0; len--)
-        assert_false(decode(len - 1, 0));
+    size_t whole_len = encode();
+    for (size_t len = 0; len < whole_len; len++)
+        assert_int_equal(decode(len, 0), len == whole_len - sizeof "ann");
 }
 
 static void keeps_the_newest_of_too_many_and_says_so(void **state) {
@@ -83,7 +86,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(arrives_in_the_time_of_the_receiver, fill),
         cmocka_unit_test_setup(hidden_prefixes_do_not_leave_the_node, fill),
-        cmocka_unit_test_setup(a_truncated_one_is_refused, fill),
+        cmocka_unit_test_setup(a_truncated_one_is_refused_unless_only_its_users_are_missing, fill),
         cmocka_unit_test_setup(keeps_the_newest_of_too_many_and_says_so, fill),
         cmocka_unit_test_setup(changes_stay_in_order_when_the_clock_is_set_back, fill),
     };

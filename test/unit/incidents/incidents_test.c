@@ -68,17 +68,14 @@ static void print_fact(FILE *file, const char *separator, const struct incidents
         fprintf(file, "%d", (int)(fact->until_ms / 1000));
 }
 
-/* A line for each incident: its worst fact, and then the others. */
+/* A line for each incident: its worst fact, and then the others. "=" marks a repeated cause. */
 static void print_story(FILE *file, const struct incidents_story *story) {
     for (size_t i = 0; i < story->incident_count; i++) {
-        const struct incident *incident = story->incidents[i];
-        print_fact(file, "", incident_lead(incident));
-        if (incident->worst)
-            print_fact(file, "; ", &incident->cause);
+        const struct incidents_fact *lead = story->incidents[i];
         for (const struct incidents_fact *fact = story->facts;
              fact < story->facts + story->fact_count; fact++)
-            if (fact->incident == incident && !fact->is_cause && fact != incident->worst)
-                print_fact(file, "; ", fact);
+            if (fact->lead == lead)
+                print_fact(file, fact == lead ? "" : fact->original ? " = " : "; ", fact);
         fputc('\n', file);
     }
     if (story->outage_from_ms != 0)
@@ -112,7 +109,7 @@ static void an_outage_is_one_although_its_survivor_restarted(void **state) {
     records(B, &edge, "", 101, 115);
     records(A, &outage, "", 146, 163);
     all_tell(TWO_DOWN
-             "115-162; c was not running 100-162; edge 101-115; b was not running 115-162\n");
+             "115-162; edge 101-115; c was not running 100-162; b was not running 115-162\n");
 }
 
 static void a_restarted_survivor_knows_when_the_outage_began(void **state) {
@@ -203,10 +200,9 @@ static void an_effect_joins_its_cause_and_the_worst_comes_first(void **state) {
     records(A, &commits, "a", 660, 840);
     records(A, &slow, "a", 600, 720);
     records(B, &slow, "a", 601, 721);
-    records(A, &slow, "a", 780, 840); /* it had not ended */
     records(A, &full, "a", 1800, 2040);
     records(A, &commits, "a", 3000, 3120);
-    all_tell("full a 1800-2040\ncommits a 3000-3120\nslow a 600-840; commits a 660-840\n");
+    all_tell("full a 1800-2040\ncommits a 3000-3120\nslow a 600-721; commits a 660-840\n");
 }
 
 static void only_the_same_cause_at_the_same_time_is_folded(void **state) {
@@ -217,7 +213,44 @@ static void only_the_same_cause_at_the_same_time_is_folded(void **state) {
     records(A, &slow, "b", 600, 720);
     records(A, &rotation, "b", 3000, 3120);
     records(A, &slow, "c", 660, NOW); /* it must not hide what has ended */
-    all_tell("rotation b 3000-3120\nrotation b 600-1200\nslow b 600-720\n");
+    all_tell("rotation b 3000-3120\n"
+             "rotation b 660-1000 = rotation c 900-1200 = rotation a 600-720\n"
+             "slow b 600-720\n");
+}
+
+static void problems_that_follow_each_other_are_apart(void **state) {
+    (void)state;
+    records(A, &slow, "a", 100, 115);
+    is_in(B, INCIDENTS_DOWN, 155, 171);
+    records(A, &edge, "", 156, 171);
+    records(A, &slow, "a", 201, 211);
+    records(C, &slow, "c", 220, 230);
+    all_tell("edge 156-171; b was not running 155-171\nslow c 220-230\nslow a 201-211\n"
+             "slow a 100-115\n");
+}
+
+static void problems_during_a_failure_join_it_with_their_own_times(void **state) {
+    (void)state;
+    is_in(B, INCIDENTS_DOWN, 100, 400);
+    records(A, &slow, "a", 200, 215);
+    records(A, &slow, "a", 300, 310);
+    all_tell("b was not running 100-400; slow a 200-215; slow a 300-310\n");
+}
+
+static void a_long_problem_joins_no_failures_together(void **state) {
+    (void)state;
+    records(C, &rotation, "c", 90, 900);
+    is_in(A, INCIDENTS_DOWN, 100, 115);
+    is_in(B, INCIDENTS_DOWN, 300, 320);
+    all_tell("b was not running 300-320; rotation c 90-900\na was not running 100-115\n");
+}
+
+static void a_failure_that_lasts_hides_no_incident(void **state) {
+    (void)state;
+    enters(B, INCIDENTS_DOWN, 100);
+    records(A, &edge, "", 101, NOW);
+    records(A, &slow, "a", 102, 115);
+    all_tell("slow a 102-115\n");
 }
 
 int main(void) {
@@ -235,6 +268,10 @@ int main(void) {
         TEST(one_cause_hides_no_second_outage),
         TEST(an_effect_joins_its_cause_and_the_worst_comes_first),
         TEST(only_the_same_cause_at_the_same_time_is_folded),
+        TEST(problems_that_follow_each_other_are_apart),
+        TEST(problems_during_a_failure_join_it_with_their_own_times),
+        TEST(a_long_problem_joins_no_failures_together),
+        TEST(a_failure_that_lasts_hides_no_incident),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
