@@ -60,9 +60,12 @@ static const char *step_down_reason(enum raft_step_down_reason reason) {
 
 /* ---- Who leads ------------------------------------------------------------------------------- */
 
+/* The word that an operator searches the log for. */
+#define LOG_ELECTION log_text("kind", "election")
+
 static void tell_campaign(struct server *s, const struct node_status *is) {
     const char *reason = campaign_reason(replica_raft(s->replica)->campaign_reason);
-    log_info("campaigns", log_u64("term", is->term), log_text("reason", reason));
+    log_info("campaigns", log_u64("term", is->term), LOG_ELECTION, log_text("reason", reason));
     server__tell(s, DEBUG_INFO, "election", "%s campaigns for term %" PRIu64 ": %s", is->name,
                  is->term, reason);
 }
@@ -78,13 +81,14 @@ static void tell_step_down(struct server *s, const struct node_status *is) {
 
 static void tell_following(struct server *s, const struct node_status *is) {
     log_info("follows a leader", log_u64("term", is->term), log_text("leader", is->leader_name),
-             log_u64("index", is->last_index));
+             log_u64("index", is->last_index), LOG_ELECTION);
     server__tell(s, DEBUG_INFO, "leader", "%s follows %s in term %" PRIu64, is->name,
                  is->leader_name, is->term);
 }
 
 static void tell_leadership(struct server *s, const struct node_status *is) {
-    log_info("became leader", log_u64("term", is->term), log_u64("index", is->last_index));
+    log_info("became leader", log_u64("term", is->term), log_u64("index", is->last_index),
+             LOG_ELECTION);
     server__tell(s, DEBUG_INFO, "leader", "%s leads term %" PRIu64, is->name, is->term);
 }
 

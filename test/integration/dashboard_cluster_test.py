@@ -129,6 +129,12 @@ def every_page_tells_one_outage_although_its_survivor_restarted(story):
     browser.evaluate("document.querySelector('#incidents a').click()")
     wait_for_text(browser, "#past-ago", f"{leader.name} was not running")
     expect(browser.text("#health-word") == "No data", browser.text("#health-word"))
+    outage_end = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(incident["facts"][0]["until_ms"] // 1000 - 1))
+    browser.open(f"http://127.0.0.1:{survivor.debug_port}/?at={outage_end}")
+    browser.wait("performance.getEntriesByType('resource').filter(({ name }) => name.includes('/cluster')).length > 3",
+                 "several updates")
+    alerts = browser.evaluate("[...document.querySelectorAll('#findings li')].map((row) => row.dataset.key)")
+    expect(len(alerts) == len(set(alerts)), alerts)
 
 
 @test
@@ -144,10 +150,104 @@ def every_page_tells_two_failures_apart(story):
         cluster.wait_until_all_follow()
         (*_, end_ms) = sorted(fact["until_ms"] for incident in settled_incidents(cluster) for fact in incident["facts"])
         pause_until_ms = end_ms + 5000 + SLACK_MS
-    rows = rows_of_all_pages(Browser(story), cluster, 2)
+    browser = Browser(story)
+    rows = rows_of_all_pages(browser, cluster, 2)
     for (text, _, note), node, other in zip(rows, (second, first), (first, second), strict=True):
         expect(f": {node.name} was unreachable" in text and f" {node.name} was not running" in note, rows)
         expect(f" {other.name} was" not in text + note, rows)
+    show(browser, second).wait("document.querySelector('#incidents a')?.click() ?? location.search", "the incident")
+    links = "[...document.querySelectorAll('#past-witnesses a')].map((link) => link.href)"
+    pages = {f"http://127.0.0.1:{node.debug_port}/{browser.evaluate('location.search')}" for node in (leader, first)}
+    expect(set(browser.wait(f"{links}.length > 0 && {links}", "links to the others")) == pages, pages)
+
+
+@test
+def a_broken_backup_and_a_later_failure_are_separate_incidents(story):
+    archive, away = story.directory / "backup", story.directory / "away"
+    archive.mkdir()
+    cluster, leader, follower, _ = start(story, BACKUP_URL=f"file://{archive}")
+    wait_until_recorded(cluster)
+    wait_until(lambda: fetch(leader, "status")["backup"]["from_ms"], 60, "a backup")
+    put_steadily(story, leader, 2)
+
+    def break_backup():
+        archive.rename(away)
+        archive.touch()
+        wait_for_finding(leader, "PhalanxBackup", 3, leader.name)
+        archive.unlink()
+        away.rename(archive)
+
+    def stop_follower():
+        follower.kill()
+        wait_for_finding(leader, "PhalanxNoFailureLeft", 13)
+        follower.launch()
+    spans = []
+    for fail in (break_backup, stop_follower, break_backup):
+        wait_until(lambda: not spans or now_ms() > spans[-1][1] + 5000 + SLACK_MS, 30, "a pause between the failures")
+        from_ms = now_ms()
+        fail()
+        wait_until(lambda: len(settled_incidents(cluster)) > len(spans), 60, "one more incident")
+        spans.append((from_ms, now_ms()))
+    leads = sorted((incident["facts"][0] for incident in settled_incidents(cluster)), key=lambda fact: fact["from_ms"])
+    expect([fact["name"] for fact in leads] == ["PhalanxBackup", "PhalanxNoFailureLeft", "PhalanxBackup"], leads)
+    for fact, (from_ms, until_ms) in zip(leads, spans, strict=True):
+        expect(from_ms - SLACK_MS < fact["from_ms"] and fact["until_ms"] < until_ms + SLACK_MS, fact, spans)
+    rows = rows_of_all_pages(Browser(story), cluster, 3)
+    expect("backup" not in rows[0][2] and not any("at the same time" in note for _, _, note in rows[1:]), rows)
+
+
+@test
+def an_absence_is_not_dated_from_the_restart_of_another_node(story):
+    cluster, leader, lost, restarted = start(story)
+    browser = Browser(story)
+    browser.resize(360, 740)
+    wait_until_recorded(cluster)
+    lost.kill()
+    lost_ms = now_ms()
+    wait_for_finding(leader, "PhalanxNoFailureLeft", 20)
+    restarted.kill()
+    wait_for_finding(leader, "PhalanxNoLeader", 5)
+    restarted.launch()
+    wait_for_finding(restarted, "PhalanxNoFailureLeft", 10)
+    for node, lead in (leader, "since "), (restarted, "at least since "):
+        wait_for_text(show(browser, node), "#health-text", f"{lost.name} is unreachable")
+        times = [time.strftime(f"{lead}%H:%M:%S", time.gmtime(lost_ms / 1000 + off_s)) for off_s in range(-6, 7)]
+        browser.wait(f"{times}.some((text) => document.getElementById('health-since').innerText.startsWith(text))",
+                     f"one of {times}")
+        expect(browser.evaluate("document.title").startswith("! No redundancy"), browser.evaluate("document.title"))
+    expect(browser.evaluate("['advice', 'protections'].map((id) => document.getElementById(id).offsetTop)"
+                            ".reduce((advice, protections) => advice < protections)"))
+
+
+@test
+def the_restorable_range_is_unknown_without_a_quorum(story):
+    (story.directory / "backup").mkdir()
+    cluster, leader, *_ = start(story, BACKUP_URL=f"file://{story.directory}/backup")
+    wait_until(lambda: fetch(leader, "status")["backup"]["from_ms"], 60, "a backup")
+    for node in cluster:
+        node.kill()
+    leader.launch()
+    fetch(leader, "status")
+    browser = show(Browser(story), leader)
+    wait_for_text(browser, ".figures", "unknown without a quorum")
+    expect("phalanx backup list" in browser.text("#backup") and "outside" not in browser.text("#backup"))
+
+
+@test
+def a_time_before_the_cluster_or_in_the_future_has_no_data(story):
+    find_browser()
+    cluster = story.cluster(1).start()
+    wait_until_recorded(cluster)
+    browser = Browser(story)
+    requests = "performance.getEntriesByType('resource').filter(({ name }) => name.includes('debug/%s')).length"
+    for at_s in (time.time() - 600, time.time() + 600, time.time() - 30 * 86400, -86400):
+        at = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at_s))
+        browser.open(f"http://127.0.0.1:{cluster['a'].debug_port}/?at={at}")
+        wait_for_text(browser, "#past-ago", "no data")
+        browser.wait(f"{requests % 'cluster'} > 1", "a second update")
+        expect((browser.text("#health-word"), browser.text("#leader")) == ("No data", ""), at, browser.text(".answers"))
+        expect(browser.evaluate(requests % "history") <= 2, at, browser.evaluate(requests % "history"))
+    expect(browser.complaints == [], browser.complaints)
 
 
 @test
@@ -213,6 +313,13 @@ def only_root_sees_the_clients_and_nobody_the_key_names_of_other_members(story):
         text = json.dumps(seen)
         expect(len(seen["members"]) == len(list(cluster)), text)
         expect(("127.0.0.1" in text) == sees_clients and "secret" not in text, text)
+    browser.open(Background(story, leader.address, "dashboard", "-user", "root:r").wait_for("\n").output().split()[0])
+    for user in ("root", "ann"):
+        wait_for_text(browser, "#load-clients", f"{user} from 127.0.0.1")
+    for page in ("cluster", "status"):
+        seen = fetch(leader, page)
+        clients = seen.get("load", seen)["clients"]
+        expect(len(clients) == 1 and '"ann"' not in json.dumps(seen), "the debug port has no login:", clients)
 
 
 @test

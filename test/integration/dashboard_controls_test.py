@@ -111,6 +111,15 @@ BELOW_THE_FOLD = """import('/dashboard.js').then(({ createIncidents }) => {
 })"""
 
 
+# The number of rows before and after a click on the button below them.
+ALL_INCIDENTS = """import('/dashboard.js').then(({ createIncidents }) => {
+    createIncidents(() => {})({ cluster: CLUSTER, atMs: null, nowMs: 6000000, range: '1h' });
+    const folded = document.querySelectorAll('#incidents li').length;
+    document.getElementById('incidents-more').click();
+    return [folded, document.querySelectorAll('#incidents li').length];
+})"""
+
+
 @test
 def the_first_screen_of_a_phone_has_the_leader_and_the_backup(story):
     browser = look_at_one(story, PHONE)
@@ -123,6 +132,8 @@ def the_first_screen_of_a_phone_has_the_leader_and_the_backup(story):
     cluster = {"incidents": incidents, "incident_count": len(incidents), "members": []}
     below = browser.evaluate(BELOW_THE_FOLD.replace("CLUSTER", json.dumps(cluster)))
     expect(below == ["incidents-more"], below)
+    rows = browser.evaluate(ALL_INCIDENTS.replace("CLUSTER", json.dumps(cluster)))
+    expect(rows == [4, 5], rows)
 
 
 @test

@@ -610,7 +610,7 @@ def it_says_what_is_wrong_and_where(story):
 def was(name, minutes, text, also_on=()):
     """Of the past, from and until so many minutes."""
     return {**finding(name), "text": text, "also_on": also_on, "from_ms": minutes[0] * 60000,
-            "until_ms": minutes[1] and minutes[1] * 60000}
+            "until_ms": minutes[1] * 60000}
 
 
 SHOW_INCIDENTS = """import('/dashboard.js').then(({ createIncidents }) => {
@@ -626,13 +626,13 @@ SHOW_INCIDENTS = """import('/dashboard.js').then(({ createIncidents }) => {
 @test
 def it_says_what_was_wrong_before_and_leads_there(story):
     browser = look_at(story, story.cluster(1).start()["a"])
-    incidents = [[was("DiskFull", (30, 34), "the disk was full"), was("Away", (31, None), "b was away")],
+    incidents = [[was("DiskFull", (30, 34), "the disk was full"), was("Away", (31, 33), "b was away")],
                  [was("Later", (49, 51), "it ended after the moment that is shown")],
                  [was("Rotation", (10, 12), "a had two keys", ["b", "c"])]]
     cluster = {"incidents": [{"facts": facts} for facts in incidents], "incident_count": 3, "members": []}
     said, ways, part = browser.evaluate(SHOW_INCIDENTS.replace("CLUSTER", json.dumps(cluster)))
     expect(said == [["the disk was full", "for 4 min 0 s, 00:30:00 UTC to 00:34:00 UTC, 1 h 6 min ago [DiskFull]",
-                     "at the same time: b was away (not over yet)"],
+                     "at the same time: b was away (2 min 0 s from 00:31:00 UTC)"],
                     ["a had two keys", "for 2 min 0 s, 00:10:00 UTC to 00:12:00 UTC, 1 h 28 min ago [Rotation]",
                      "also on b, c"]], said)
     expect((ways, part) == ([32 * 60000], "#peers"), ways, part)
@@ -688,12 +688,16 @@ def it_says_what_clients_do(story):
 
 
 @test
-def it_shows_the_log_by_level(story):
+def it_shows_the_log_by_level_and_finds_levels_and_elections(story):
     browser = look_at(story, story.cluster(1).start()["a"])
     expect(count(browser, "#log li") == 0, "it was read before anybody saw it")
     browser.evaluate("document.getElementById('log').scrollIntoView()")
     browser.wait("document.querySelectorAll('#log li').length > 0", "the log")
     expect("serving" in browser.text("#log"), browser.text("#log"))
+    for word, text in ("election", "became leader"), ("INFO", "serving"), ("", "serving"):
+        browser.evaluate(f"document.getElementById('log-search').value = '{word}';"
+                         "document.getElementById('log-search').dispatchEvent(new Event('input'))")
+        expect(text in browser.text("#log"), word, browser.text("#log"))
     browser.evaluate("document.getElementById('log-level').value = 'error';"
                      "document.getElementById('log-level').dispatchEvent(new Event('change'))")
     expect(count(browser, "#log li:not([hidden]):not([data-level=error])") == 0)

@@ -22,11 +22,14 @@ function drawSpan(span, { fromMs, untilMs }) {
   setAttributes(byId('backup-bar'), { x: `${left}%`, width: `${right - left}%` });
 }
 
-function summaryOf({ backup, findings }) {
+function summaryOf({ backup, findings, cluster, leader_id: leaderId }) {
   const finding = findings.find(({ name, over_ms: overMs }) => name === 'PhalanxBackup' && !overMs);
   if (!backup) return { word: 'off', note: 'BACKUP_URL is not set', tone: 'warn' };
   if (finding || backup.problem) return { word: 'failing', note: `lag ${duration(backup.lag_ms)}`, tone: 'bad', title: finding?.text ?? backup.problem };
-  if (backup.from_ms === null) return { word: 'starting', note: 'nothing is restorable yet', tone: 'warn' };
+  // Only a leader reads the archive, so an empty range does not mean that nothing is restorable.
+  const hasQuorum = leaderId !== '' && cluster.voters_in_reach >= cluster.quorum;
+  if (backup.from_ms === null && !hasQuorum) return { word: 'unknown', note: 'without a quorum', tone: 'warn' };
+  if (backup.from_ms === null) return { word: 'starting', note: 'the restorable range is not known yet', tone: 'warn' };
   return { word: 'on', note: `lag ${duration(backup.lag_ms)}` };
 }
 
@@ -50,9 +53,9 @@ export function showBackup(status, stretch) {
   drawSpan(span, stretch);
   setText(byId('backup-span'), span
     ? `The backup restores ${dayAndClock(span.fromMs)} to ${dayAndClock(span.untilMs)}.`
-    : 'No restorable time range is known.');
-  setText(byId('backup-lag'), `Lag: ${duration(status.backup.lag_ms)}.`);
-  setText(byId('backup-verified'), status.backup.verified_at_ms === null ? 'Not verified yet.' : `Verified ${dayAndClock(status.backup.verified_at_ms)}.`);
-  setText(byId('backup-hint'), isRestorable ? 'Restore to this time:' : 'This time is outside the newest restorable range. List all ranges:');
+    : 'This node does not know the restorable range, which it learns once the cluster has a quorum and a backup.');
+  setText(byId('backup-lag'), span ? `Lag: ${duration(status.backup.lag_ms)}.` : '');
+  setText(byId('backup-verified'), status.backup.verified_at_ms === null ? 'No verification is known.' : `Verified ${dayAndClock(status.backup.verified_at_ms)}.`);
+  setText(byId('backup-hint'), isRestorable ? 'Restore to this time:' : `${span ? 'This time is outside the newest restorable range. ' : ''}List all ranges:`);
   setText(byId('backup-command'), isRestorable ? restoreCommand(status, atMs) : `phalanx backup list ${forShell(status.backup.url)}`);
 }

@@ -1,7 +1,14 @@
 // Says that the page shows a moment of the past, how the cluster is now, and leads back to now.
 
-import { byId, setAttributes, setText } from './dom.js';
+import { byId, element, keep, setAttributes, setText } from './dom.js';
 import { dayAndClock, duration } from './format.js';
+import { pageOf } from './model.js';
+
+// Through `phalanx dashboard`, the nodes have no links.
+function showWitnesses(nodes) {
+  byId('past-elsewhere').hidden = nodes.length === 0;
+  keep(byId('past-witnesses'), nodes, ({ id }) => id, ({ id }) => element('a', {}, id), (link, node) => setAttributes(link, { href: pageOf(node) }));
+}
 
 export function createBanner(goNow) {
   byId('to-now').addEventListener('click', () => {
@@ -16,7 +23,8 @@ export function createBanner(goNow) {
     byId('past').hidden = !isPast;
     if (!isPast) return;
     setText(byId('past-when'), dayAndClock(atMs));
-    setText(byId('past-ago'), gap ?? `${duration(Math.max(nowMs - atMs, 0))} ago`);
+    setText(byId('past-ago'), gap?.text ?? `${duration(Math.max(nowMs - atMs, 0))} ago`);
+    showWitnesses(gap?.witnesses ?? []);
     setText(byId('past-health'), `Now: ${health.word}`);
     setAttributes(byId('past-health'), { 'data-tone': health.tone, title: health.text });
   };

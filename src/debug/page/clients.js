@@ -3,6 +3,7 @@
 import { gapsOf } from './cluster.js';
 import { byId, setText } from './dom.js';
 import { ago, bytes, count, milliseconds, perSecond } from './format.js';
+import { clientOf } from './locks.js';
 import { createTable } from './table.js';
 
 // Of "phalanx.v1.KVService/Put" what tells it from others.
@@ -70,10 +71,10 @@ const TABLES = {
     ],
   },
   clients: {
-    keyOf: ({ address }) => address,
+    keyOf: ({ address, user }) => `${user}@${address}`,
     rowsOf: ({ clients }) => clients.slice(0, ROWS_MAX),
     columns: [
-      { name: 'address', head: 'clients', cell: ({ address }) => address },
+      { name: 'address', head: 'clients', cell: clientOf },
       { name: 'member', head: 'on', cell: membersText },
       { name: 'rate', head: 'requests', isNumber: true, cell: ({ per_s: rate }) => perSecond(rate) },
       { name: 'mean', head: '5 min mean', isNumber: true, cell: ({ mean_per_s: rate }) => perSecond(rate) },
@@ -85,7 +86,7 @@ const TABLES = {
 
 // The history has the load of this node alone, and only its means.
 function pastLoad({ load, node: { id } }) {
-  const clients = load.clients.map((client) => ({ ...client, per_s: null, mean_per_s: client.per_s, members: [{ id }] }));
+  const clients = load.clients.map((client) => ({ ...client, per_s: null, mean_per_s: client.per_s, user: '', members: [{ id }] }));
   return { members: [{ id, load }], clients };
 }
 

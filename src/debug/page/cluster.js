@@ -22,6 +22,8 @@ export function gapsOf({ members, error }, what) {
 // The times in which a member was not running, as far as it could be asked.
 export const downTimesOf = ({ members }, id) => members.find((member) => member.id === id)?.down ?? [];
 
+export const wasDown = (cluster, id, atMs) => downTimesOf(cluster, id).some((time) => time.from_ms <= atMs && atMs <= time.until_ms);
+
 // Calls changed() after each response.
 export function createCluster(changed) {
   let known = NOTHING;

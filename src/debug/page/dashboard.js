@@ -4,11 +4,11 @@ import { showBackup } from './backup.js';
 import { createBanner } from './banner.js';
 import { createCharts } from './charts.js';
 import { createClients } from './clients.js';
-import { createCluster, downTimesOf } from './cluster.js';
+import { createCluster, wasDown } from './cluster.js';
 import { createData } from './data.js';
 import { byId } from './dom.js';
 import { keepFocusIn } from './focus.js';
-import { showDoubt, showGlance, showLive, showLost, showNoData } from './glance.js';
+import { showDoubt, showGlance, showLive, showLost, showNoData, showTitle } from './glance.js';
 import { createGossip } from './gossip.js';
 import { createHistory, indexAt } from './history.js';
 import { createIncidents } from './incidents.js';
@@ -47,7 +47,7 @@ const data = createData(showAll);
 let newest = null; // status
 let shown = null; // model
 let lostBy = null; // why the stream has ended
-let gap = null; // why the moment that is shown has no status
+let gap = null; // { text, witnesses }: why the moment that is shown has no status, and which nodes may have one
 
 function namesIn(moments) {
   const ids = new Set(moments.flatMap(({ status }) => (status ? status.mesh.map(({ id }) => id) : [])));
@@ -60,18 +60,27 @@ function showMoment(status, isNow) {
   if (isNow) panelsOfNow.forEach((show) => show(shown));
 }
 
-function whyNoStatus(atMs) {
-  const { id } = newest.node;
-  const wasDown = downTimesOf(cluster.get(), id).some((time) => time.from_ms <= atMs && atMs <= time.until_ms);
-  return wasDown ? `${id} was not running: open another node's page` : 'this node has no data for that time';
+// The history has no time before 1970 or after now. The page's address rounds up to the second.
+const isAhead = (atMs) => atMs > newest.as_of_ms + 1000;
+const isOnRecord = ({ atMs, range }) => atMs !== null && atMs > RANGES[range] && !isAhead(atMs);
+
+function gapAt(atMs, isComplete) {
+  const known = cluster.get();
+  if (isAhead(atMs)) return { text: 'no data: that time is in the future', witnesses: [] };
+  if (!isComplete) return { text: 'the history is not loaded yet', witnesses: [] };
+  if (!wasDown(known, newest.node.id, atMs)) return { text: 'this node has no data for that time', witnesses: [] };
+  const witnesses = newest.mesh.filter(({ id }) => known.members.some((member) => member.id === id && !member.problem) && !wasDown(known, id, atMs));
+  return { text: `${newest.node.id} was not running`, witnesses };
 }
 
 // What follows the stream even while the page shows the past.
 function showPresent() {
   const { atMs, range } = view.get();
   if (lostBy && atMs === null) showDoubt(lostBy, shown);
-  if (!newest || data.isOpen()) return;
+  if (!newest) return;
   const health = lostBy ? { word: 'Unknown', tone: 'warn', text: lostBy } : modelOf(newest).health;
+  showTitle(newest, health);
+  if (data.isOpen()) return;
   showBanner({ atMs, nowMs: newest.as_of_ms, gap, health });
   const { untilMs } = past.stretch();
   if (!lostBy) cluster.look(untilMs - RANGES[range], untilMs);
@@ -79,20 +88,20 @@ function showPresent() {
 
 function showOverview() {
   const { atMs, range } = view.get();
-  past.look(RANGES[range], atMs);
+  const isPast = isOnRecord(view.get());
+  past.look(RANGES[range], isPast ? Math.min(atMs, newest.as_of_ms) : null);
   const { moments, ...edges } = past.stretch();
-  const index = indexAt(moments, atMs);
+  const index = isPast || atMs === null ? indexAt(moments, atMs) : -1;
   const status = atMs === null ? newest : moments[index]?.status;
   if (status) showMoment(status, atMs === null);
-  gap = status || !edges.isComplete ? null : whyNoStatus(atMs);
-  if (gap) showNoData(gap);
+  gap = status ? null : gapAt(atMs, edges.isComplete);
+  if (gap) showNoData(gap.text);
   const ids = namesIn([...moments, { status: newest }]);
   const stretch = { ...edges, moments, index, atMs, ids, cluster: cluster.get(), findings: shown?.findings ?? [], events: timeline.lines() };
   stretches.forEach((show) => show(stretch));
   showBackup(newest, stretch);
   showIncidents({ cluster: cluster.get(), atMs, range, nowMs: newest.as_of_ms });
   [timeline, log].forEach(({ look }) => look(view.get()));
-  showPresent();
   byId('range').value = range;
 }
 
@@ -100,6 +109,7 @@ function showAll() {
   if (!newest) return;
   if (data.isOpen()) showGlance(modelOf(newest));
   else showOverview();
+  showPresent();
 }
 
 function takeStatus(status) {

@@ -49,7 +49,11 @@ export function keep(parent, items, keyOf, create, update) {
     else parent.insertBefore(child, next);
     update(child, item);
   }
-  for (const child of known.values()) child.remove();
+  while (next) {
+    const unused = next;
+    next = next.nextElementSibling;
+    unused.remove();
+  }
   // An element that is moved loses the focus.
   if (focused !== document.activeElement && parent.contains(focused)) focused.focus({ preventScroll: true });
 }

@@ -19,6 +19,49 @@ export function findingsOf(model) {
   return [...known, ...awayFrom(model, known)];
 }
 
+// ---- Since when
+
+const ownStartOf = (finding, atMs) => finding.from_ms ?? (Number.isFinite(finding.for_ms) ? atMs - finding.for_ms : null);
+
+function earliestOf(...times) {
+  const known = times.filter(Number.isFinite);
+  return known.length > 0 ? Math.min(...known) : null;
+}
+
+const sharedStartOf = (cluster, name, about) => cluster?.alerts
+  .find((alert) => alert.name === name && alert.about === about && alert.until_ms === null)?.from_ms;
+
+// Only a node that has heard the member knows when it fell silent.
+function startOfAbsence({ id, peer }, { atMs, cluster, findings }) {
+  if (Number.isFinite(peer?.last_contact_ms)) return { fromMs: atMs - peer.last_contact_ms, isExact: true };
+  const finding = findings.find(({ name, about }) => name === 'PhalanxVoterAway' && about === id);
+  return { fromMs: earliestOf(sharedStartOf(cluster, 'PhalanxVoterAway', id), finding && ownStartOf(finding, atMs)), isExact: false };
+}
+
+// The members whose absence a finding reports.
+function absenteesOf({ name, about }, nodes) {
+  const lost = nodes.filter(({ link }) => link === 'lost');
+  if (name === 'PhalanxNoFailureLeft') return lost.filter(({ voter }) => voter);
+  return name === 'PhalanxVoterAway' ? lost.filter(({ id }) => id === about) : [];
+}
+
+// A node judges itself within this time after its start.
+const FIRST_JUDGMENT_MS = 5000;
+
+// When a finding of the model began, as { fromMs, isExact }. A node times a finding from its own start or election,
+// so the finding may be older. `fromMs` is null if it is unknown.
+export function startOf(finding, model) {
+  const { atMs, cluster, nodes } = model;
+  const fromMs = earliestOf(ownStartOf(finding, atMs), sharedStartOf(cluster, finding.name, finding.about));
+  const absences = absenteesOf(finding, nodes).map((node) => startOfAbsence(node, model));
+  if (absences.length > 0) {
+    const lastMs = Math.max(...absences.map((absence) => absence.fromMs ?? Infinity));
+    return { fromMs: earliestOf(fromMs, lastMs), isExact: absences.every(({ isExact }) => isExact) };
+  }
+  const uptimeMs = nodes.find(({ id, isUp }) => isUp && id === finding.about)?.uptime_ms ?? Infinity;
+  return { fromMs, isExact: fromMs > atMs - uptimeMs + FIRST_JUDGMENT_MS };
+}
+
 // ---- The past
 
 const isCritical = ({ severity }) => severity === 'critical';
@@ -35,10 +78,13 @@ export function asPast({ findings, as_of_ms: atMs }) {
   });
 }
 
-// `past` is what was wrong, from when until when.
+const isFirstOfItsKind = ({ name, about }, i, all) => all.findIndex((other) => other.name === name && other.about === about) === i;
+
+// `past` is what was wrong, from when until when. It may have several records of one finding.
 export function findingsAt(past, atMs) {
   return past.filter(({ from_ms: fromMs, until_ms: untilMs }) => fromMs <= atMs && atMs <= untilMs)
     .sort(byWeight)
+    .filter(isFirstOfItsKind)
     .map((finding) => ({ ...finding, for_ms: lengthOf(finding), over_ms: 0 }));
 }
 

@@ -1,6 +1,7 @@
 // The top of the page: healthy or not, who leads, how many more failures.
 
 import { byId, drawing, element, keep, setAttributes, setText } from './dom.js';
+import { startOf } from './findings.js';
 import { DAY_MS, UNKNOWN, clock, count, dayAndClock, duration, milliseconds, perSecond, plural } from './format.js';
 import { LINKS, pageOf } from './model.js';
 import { adviceOf } from './placement.js';
@@ -11,20 +12,28 @@ const NAME_LENGTH_MAX = 11; // in large letters
 const HASHED_LABEL = /^[0-9a-f]{16}$/;
 
 // All members together know when an outage began, even if this one has restarted since.
-function sinceText({ health, atMs, cluster }) {
-  const ownMs = health.from_ms ?? (Number.isFinite(health.for_ms) && !health.over_ms ? atMs - health.for_ms : null);
-  const fromMs = (health.isOutage && cluster?.outage_from_ms) || ownMs;
+function sinceText(model) {
+  const { health, atMs, cluster } = model;
+  const outageFromMs = health.isOutage && cluster?.outage_from_ms;
+  const { fromMs, isExact } = outageFromMs ? { fromMs: outageFromMs, isExact: true } : startOf(health, model);
   if (fromMs === null) return '';
-  return `since ${atMs - fromMs < DAY_MS ? clock(fromMs) : dayAndClock(fromMs)}, for ${duration(Math.max(atMs - fromMs, 0))}`;
+  const time = atMs - fromMs < DAY_MS ? clock(fromMs) : dayAndClock(fromMs);
+  return `${isExact ? '' : 'at least '}since ${time}, for ${duration(Math.max(atMs - fromMs, 0))}`;
 }
 
-function showHealth(model) {
-  const { health } = model;
+// A past finding has its whole length.
+function lengthText(finding, model) {
+  if (model.status.is_past) return finding.for_ms === null ? '' : `for ${duration(finding.for_ms)}`;
+  const { fromMs, isExact } = startOf(finding, model);
+  return fromMs === null ? '' : `for ${isExact ? '' : 'at least '}${duration(model.atMs - fromMs)}`;
+}
+
+function showHealth(health, since) {
   byId('health').dataset.tone = health.tone;
   setText(byId('health-word'), health.word);
   setText(byId('health-text'), health.text);
   setAttributes(byId('health-text'), { href: health.section ? `#${health.section}` : null });
-  setText(byId('health-since'), sinceText(model));
+  setText(byId('health-since'), since);
   setText(byId('elsewhere'), '');
 }
 
@@ -32,19 +41,21 @@ function createFinding() {
   return element('li', {}, element('span', { class: 'mark', 'aria-hidden': 'true' }), element('a'), element('span', { class: 'dim' }));
 }
 
-function updateFinding(item, { severity, section, text, for_ms: ms }) {
+function updateFinding(item, { severity, section, text }, length) {
   const [mark, link, since] = item.children;
   setText(mark, severity === 'critical' ? '\u2715' : '!');
   setText(link, text);
   setAttributes(link, { href: `#${section}` });
-  setText(since, ms === null ? '' : `for ${duration(ms)}`);
+  setText(since, length);
 }
 
 // The worst one is said beside the health.
-function showFindings({ findings, health }) {
+function showFindings(model) {
+  const { findings, health } = model;
   const others = findings.filter(({ text }) => text !== health.text);
   byId('findings').hidden = others.length === 0;
-  keep(byId('findings'), others, ({ name, about }) => `${name} ${about}`, createFinding, updateFinding);
+  keep(byId('findings'), others, ({ name, about }) => `${name} ${about}`, createFinding,
+    (item, finding) => updateFinding(item, finding, lengthText(finding, model)));
 }
 
 const createAdvice = () => element('li', {}, element('b'), element('span'));
@@ -148,12 +159,16 @@ function showWhere({ status }) {
   setText(byId('viewer'), node.region ? `${node.id} (${node.region})` : node.id);
   setText(byId('build'), `${node.version}, up ${duration(node.uptime_ms)}`);
   byId('build').title = `commit ${node.commit}`;
-  document.title = `${status.leader_id ? '' : '! '}${name} \u00b7 Phalanx`;
+}
+
+// The browser's tab tells the present health, whatever the page shows.
+export function showTitle({ cluster }, { tone, word }) {
+  document.title = `${tone === 'good' ? '' : `! ${word} \u00b7 `}${nameOf(cluster)} \u00b7 Phalanx`;
 }
 
 export function showGlance(model) {
   showWhere(model);
-  showHealth(model);
+  showHealth(model.health, sinceText(model));
   showFindings(model);
   showAdvice(model);
   showLeader(model);
@@ -163,7 +178,7 @@ export function showGlance(model) {
 
 // In place of the verdict of another moment. `reason` says why this one has none.
 export function showNoData(reason) {
-  showHealth({ health: { tone: 'unknown', word: 'No data', text: reason } });
+  showHealth({ tone: 'unknown', word: 'No data', text: reason }, '');
 }
 
 // ---- The stream

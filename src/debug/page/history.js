@@ -165,8 +165,11 @@ export function createHistory({ tell, changed }) {
 }
 
 // The index of the first moment from then on, which shows what an event led to; or of the last one.
+// -1: the moments begin later.
 export function indexAt(moments, atMs) {
   const index = atMs === null ? -1 : moments.findIndex((moment) => moment.atMs >= atMs);
   if (index < 0) return moments.length - 1;
+  const stepMs = (moments[1] ?? moments[0]).atMs - moments[0].atMs;
+  if (atMs < moments[0].atMs - stepMs) return -1;
   return index > 0 && moments[index - 1].status === null ? index - 1 : index;
 }

@@ -2,10 +2,10 @@
 
 import { gapsOf } from './cluster.js';
 import { byId, element, keep, setAttributes, setText } from './dom.js';
-import { DAY_MS, clock, dayAndClock, duration, plural } from './format.js';
+import { DAY_MS, clock, dayAndClock, duration } from './format.js';
 import { searchOf } from './view.js';
 
-const SHOWN_MAX = 4;
+const FOLDED_MAX = 4;
 
 const isSameDay = (a, b) => Math.floor(a / DAY_MS) === Math.floor(b / DAY_MS);
 
@@ -22,8 +22,7 @@ function createIncident() {
 const alsoOn = ({ also_on: names }) => (names.length > 0 ? [`also on ${[...new Set(names)].join(', ')}`] : []);
 
 function relatedText(fact) {
-  const length = fact.until_ms === null ? 'not over yet' : duration(fact.until_ms - fact.from_ms);
-  return [`${fact.text} (${length})`, ...alsoOn(fact)].join(', ');
+  return [`${fact.text} (${duration(fact.until_ms - fact.from_ms)} from ${clock(fact.from_ms)})`, ...alsoOn(fact)].join(', ');
 }
 
 function incidentNote({ facts: [worst, ...others] }) {
@@ -31,9 +30,12 @@ function incidentNote({ facts: [worst, ...others] }) {
   return [...alsoOn(worst), ...related].join('; ');
 }
 
-function cutsOf({ members }) {
+function cutsOf({ members, incidents, incident_count: total }) {
   const ids = members.filter(({ is_cut: isCut }) => isCut).map(({ id }) => id);
-  return ids.length > 0 ? [`The oldest records of ${ids.join(', ')} are omitted.`] : [];
+  return [
+    ids.length > 0 && `The oldest records of ${ids.join(', ')} are omitted.`,
+    total > incidents.length && `These are the worst ${incidents.length} of ${total} incidents. Choose a shorter time to see the others.`,
+  ].filter(Boolean);
 }
 
 function updateIncident(item, incident, { nowMs, range }) {
@@ -50,6 +52,9 @@ function updateIncident(item, incident, { nowMs, range }) {
 // Calls go(atMs) for the time of the one that is clicked.
 export function createIncidents(go) {
   const list = byId('incidents');
+  const toggle = byId('incidents-more');
+  let shown = null;
+  let isExpanded = false;
 
   list.addEventListener('click', (event) => {
     const link = event.target.closest('a');
@@ -59,15 +64,26 @@ export function createIncidents(go) {
     location.replace(link.hash);
   });
 
-  // `cluster` is from cluster.js.
-  return function show({ cluster, atMs, nowMs, range }) {
+  function draw() {
+    const { cluster, atMs, nowMs, range } = shown;
     const incidents = cluster.incidents.filter(({ facts: [worst] }) => atMs === null || worst.until_ms < atMs);
-    const more = Math.max(incidents.length - SHOWN_MAX, 0) + cluster.incident_count - cluster.incidents.length;
     const gaps = [...gapsOf(cluster, 'records'), ...cutsOf(cluster)];
     byId('earlier').hidden = incidents.length === 0 && gaps.length === 0;
-    keep(list, incidents.slice(0, SHOWN_MAX), ({ facts: [worst] }) => `${worst.name} ${worst.about} ${worst.from_ms}`,
+    keep(list, isExpanded ? incidents : incidents.slice(0, FOLDED_MAX), ({ facts: [worst] }) => `${worst.name} ${worst.about} ${worst.from_ms}`,
       createIncident, (item, incident) => updateIncident(item, incident, { nowMs, range }));
-    setText(byId('incidents-more'), more > 0 ? `${plural(more, 'more is', 'more are')} in the timeline` : '');
+    setAttributes(toggle, { hidden: incidents.length <= FOLDED_MAX, 'aria-expanded': String(isExpanded) });
+    setText(toggle, isExpanded ? 'Show fewer' : `Show all ${incidents.length} incidents`);
     setText(byId('incidents-gaps'), gaps.join(' '));
+  }
+
+  toggle.addEventListener('click', () => {
+    isExpanded = !isExpanded;
+    draw();
+  });
+
+  // `present` has the `cluster` from cluster.js, `atMs`, `nowMs` and `range`.
+  return function show(present) {
+    shown = present;
+    draw();
   };
 }

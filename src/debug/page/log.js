@@ -21,7 +21,7 @@ export function createLog(go) {
   const lines = createLines(byId('log'), {
     go,
     textsOf: ({ text }) => ({ text }),
-    isWanted: (line) => isAtLeast(line, level.value) && hasWords(line.text, search.value),
+    isWanted: (line) => isAtLeast(line, level.value) && hasWords(`${line.level === 'warn' ? 'warning' : line.level} ${line.text}`, search.value),
   });
   let isInSight = false;
   let lastId = 0;
