@@ -98,7 +98,7 @@ def an_export_says_what_no_file_can_hold(story):
     expect((status, out) == (OK, b"A=1\n") and b"left out 2" in err, out, err)
     for value in b"\xff", b"a\0b":
         sh.ok("put", "shop/Z", "-", stdin=value)
-        expect(sh.fails(ERROR, "export", "shop", "-o", "env", says=["shop/Z"]) == b"", "a part would pass for the whole")
+        expect(sh.fails(ERROR, "export", "shop", "-o", "env", says=["shop/Z"]) == b"", "a part was printed")
     sh.fails(NOT_FOUND, "export", "none", "-o", "env")
     sh.fails(USAGE, "export", "-o", "env")
     sh.fails(USAGE, "get", "shop/A", "-o", "env", says=["text or json"])

@@ -304,7 +304,8 @@ def names_each_other_user_whose_change_it_replaces(story):
     bob.ok("put", "app/prod/b", "off")
     team.root.ok("put", "app/prod/extra", "1")
     write(folder, {"a": b"unrelated"})
-    expect(b"\nwould replace what the user bob has changed: app/prod/KILL\n" in ci("push", path, "app/prod", "-check")[1])
+    status, out, _ = ci("push", path, "app/prod", "-check")
+    expect(status == PRECONDITION and b"\nwould replace what the user bob has changed: app/prod/KILL\n" in out, out)
     expect(bob.json("push", path, "app/prod", "-dry-run")["replaced"] == [{"user": "ci", "key": "app/prod/a"}])
     expect(ci.ok("push", path, "app/prod", "-delete").decode().splitlines()[3:-1] == [
         "replaced what the user bob has changed: app/prod/KILL",
