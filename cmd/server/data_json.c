@@ -24,6 +24,8 @@ static void put_author(struct json *j, const struct kv_author *author) {
     put_time(j, "at_ms", author->at_ms);
     json_bytes(j, "user", author->user);
     json_bytes(j, "address", author->address);
+    if (author->message.len > 0)
+        json_bytes(j, "message", author->message);
 }
 
 static void put_lease(struct json *j, const struct kv_lease_ttl *lease) {
@@ -172,7 +174,7 @@ static void put_change(struct json *j, const struct kv_listed_change *change) {
     put_side(j, "old", change->kind != KV_CHANGE_CREATE, change->previous_value);
     put_side(j, "new", change->kind != KV_CHANGE_DELETE, change->value);
     put_author(j,
-               &(struct kv_author){origin->at_ms, origin->user,
+               &(struct kv_author){origin->at_ms, origin->user, .message = origin->message,
                                    .address = bytes_of_text(ip_text(&origin->address, address))});
     json_text(j, "cause", kv_cause_text(origin->cause));
     json_close(j, '}');

@@ -12,7 +12,8 @@
  *     previous revision                  with flag 2
  *     caller                             with flag 8: u8 flags, 1 = strict login, 2 = the replica;
  *                                        auth revision of the login; user
- *     sender                             with flag 128: IP address, name in the certificate
+ *     sender                             with flag 128: IP address, name in the certificate; from
+ *                                        format 7 on, the message
  *     put              key, value; bytes come after their length
  *     delete           key
  *     transaction      kv/txn_codec.c
@@ -25,7 +26,8 @@
  *     setting          name, value
  *
  * Format 3 has callers, auth changes, settings and short sweeps. They come only once they are used,
- * so a cluster that does not use them may have members that know format 2. */
+ * so a cluster that does not use them may have members that know format 2. Likewise, format 7
+ * is used only for a message, and while a compaction is in progress. */
 #ifndef PHALANX_KV_COMMAND_H
 #define PHALANX_KV_COMMAND_H
 

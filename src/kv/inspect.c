@@ -1,6 +1,7 @@
 #include "kv/inspect_internal.h"
 
 #include "kv/lease.h"
+#include "kv/origin.h"
 #include "kv/permission.h"
 
 #define LEASES_DEFAULT 100
@@ -41,6 +42,7 @@ struct kv_author kv__inspect_author_of(struct kv_inspector *in, const struct kv_
         .at_ms = origin->at_ms,
         .user = arena_copy(&in->m->results, origin->user),
         .address = arena_copy(&in->m->results, bytes_of_text(ip_text(&origin->address, address))),
+        .message = arena_copy(&in->m->results, origin->message),
         .cause = kv_cause_text(origin->cause),
     };
 }
@@ -48,7 +50,7 @@ struct kv_author kv__inspect_author_of(struct kv_inspector *in, const struct kv_
 enum status kv__inspect_author(struct kv_inspector *in, int64_t revision,
                                struct kv_author *ret_author) {
     struct kv_origin origin;
-    enum status status = kv_machine_origin(in->m, revision, &origin);
+    enum status status = kv__origin_of_version(in->m, revision, &origin);
     if (status == STATUS_OK)
         *ret_author = kv__inspect_author_of(in, &origin);
     return status;

@@ -81,6 +81,7 @@ struct kv_author {
     uint64_t at_ms; /* since 1970; 0: unknown */
     struct bytes user;
     struct bytes address;
+    struct bytes message;
     const char *cause; /* used only when listing versions */
 };
 

@@ -1,79 +1,31 @@
 #include "kv/origin.h"
 
 #include "kv/key_index.h"
+#include "kv/origin_records.h"
 
-enum part { PART_NEWEST = 0xfc, PART_OPEN = 0xfd, PART_USER = 0xfe, PART_PAGE = 0xff };
-
-/* A record of this size fills exactly one LMDB page. */
-#define PAGE_BYTES_MAX (4 * KIB - 16 - KV_SEAL_BYTES)
-
-/* A user name is stored again after this many revisions, so compaction needs no refcounts. */
-#define USER_REVISIONS INT64_C(65536)
-_Static_assert(USER_REVISIONS < KV_ORIGIN_USER_ID_MAX, "a free ID is always found");
-
-/* Old origins are removed this many revisions at a time, as a search per command slows puts. */
-#define SWEEP_STRIDE 256
-
-/* The most records of a part that one command removes. The next compaction removes the rest. */
-#define SWEEP_RECORDS_MAX 4096
+_Static_assert(KV_ORIGIN_USER_REVISIONS < KV_ORIGIN_USER_ID_MAX, "a free ID is always found");
 
 /* ---- Keys ---------------------------------------------------------------------------------- */
 
-#define PREFIX_BYTES ((size_t)2)
-
-/* A shorter kv_internal_key, because clearing the full one takes longer than writing a block. */
-struct key {
-    uint8_t data[PREFIX_BYTES + sizeof(uint64_t) + sizeof(uint32_t)];
-    size_t len;
-};
-
-static struct bytes bytes_of_key(const struct key *key) {
-    return bytes_of(key->data, key->len);
-}
-
 static struct bytes newest_key(void) {
-    static const uint8_t key[] = {KV_TABLE_CONFIGURATION, PART_NEWEST};
+    static const uint8_t key[] = {KV_TABLE_CONFIGURATION, KV_ORIGIN_NEWEST};
     return bytes_of(key, sizeof key);
 }
 
 static struct bytes open_key(void) {
-    static const uint8_t key[] = {KV_TABLE_CONFIGURATION, PART_OPEN};
+    static const uint8_t key[] = {KV_TABLE_CONFIGURATION, KV_ORIGIN_OPEN};
     return bytes_of(key, sizeof key);
 }
 
-static struct key key_of(enum part part, int64_t revision) {
-    uint64_t big_endian = htobe64((uint64_t)revision);
-    struct key key = {{KV_TABLE_CONFIGURATION, (uint8_t)part}, PREFIX_BYTES + sizeof big_endian};
-    memcpy(key.data + PREFIX_BYTES, &big_endian, sizeof big_endian);
-    return key;
-}
-
-static struct key user_key(int64_t revision, uint32_t id) {
+static struct kv_origin_key user_key(enum kv_origin_part part, int64_t revision, uint32_t id) {
     uint32_t big_endian = htobe32(id);
-    struct key key = key_of(PART_USER, revision | (USER_REVISIONS - 1));
+    struct kv_origin_key key = kv__origin_key(part, revision | (KV_ORIGIN_USER_REVISIONS - 1));
     memcpy(key.data + key.len, &big_endian, sizeof big_endian);
     key.len += sizeof big_endian;
     return key;
 }
 
-/* Empty for no record. */
-static struct bytes body_of(struct bytes record) {
-    return record.data ? bytes_of(record.data + KV_SEAL_BYTES, record.len - KV_SEAL_BYTES) : record;
-}
-
-/* A missing record has data NULL. */
-static enum status get(struct kv_machine *m, struct bytes key, struct bytes *ret_record) {
-    *ret_record = (struct bytes){0};
-    enum status status = kv__view_get(&m->view, key, ret_record);
-    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
-}
-
 /* ---- Writing ------------------------------------------------------------------------------- */
-
-static enum status put(struct kv_machine *m, struct bytes key, struct bytes old,
-                       struct bytes body) {
-    return kv__machine_put(m, key, old, body, (struct bytes){0});
-}
 
 /* The ID is a hash of the name, or the next free number after it. A known name is copied to the
  * memtable, which changes no state and spares the next writes a search on the disk. */
@@ -81,15 +33,17 @@ static enum status store_user(struct kv_machine *m, struct bytes name, uint32_t 
     for (uint32_t id = kv__crc32c(0, name);;) {
         struct bytes record;
         id = id % KV_ORIGIN_USER_ID_MAX + 1;
-        struct key key = user_key(m->meta.revision, id);
-        enum status status = get(m, bytes_of_key(&key), &record);
+        struct kv_origin_key key = user_key(KV_ORIGIN_USER, m->meta.revision, id);
+        enum status status = kv__origin_get(m, kv__origin_key_bytes(&key), &record);
         if (status != STATUS_OK)
             return status;
-        if (record.data && !bytes_equal(body_of(record), name))
+        if (record.data && !bytes_equal(kv__origin_body(record), name))
             continue;
         *ret_id = id;
-        bool is_in_memtable = record.data && kv__memtable_find(m->view.active, bytes_of_key(&key));
-        return is_in_memtable ? STATUS_OK : put(m, bytes_of_key(&key), record, name);
+        bool is_in_memtable =
+            record.data && kv__memtable_find(m->view.active, kv__origin_key_bytes(&key));
+        return is_in_memtable ? STATUS_OK
+                              : kv__origin_put(m, kv__origin_key_bytes(&key), record, name);
     }
 }
 
@@ -101,20 +55,21 @@ static int64_t last_revision_of(struct bytes page) {
 }
 
 static enum status store_full_block(struct kv_machine *m, struct bytes block) {
-    uint8_t memory[PAGE_BYTES_MAX];
+    uint8_t memory[KV_ORIGIN_PAGE_BYTES_MAX];
     struct wire_writer w = wire_writer_of(memory, sizeof memory);
     struct bytes record;
-    enum status status = get(m, open_key(), &record);
-    struct bytes page = body_of(record);
+    enum status status = kv__origin_get(m, open_key(), &record);
+    struct bytes page = kv__origin_body(record);
     wire_put(&w, page.data, page.len);
     wire_put_bytes(&w, block);
     if (status == STATUS_OK && w.has_failed) {
-        struct key key = key_of(PART_PAGE, last_revision_of(page));
-        status = put(m, bytes_of_key(&key), (struct bytes){0}, page);
+        struct kv_origin_key key = kv__origin_key(KV_ORIGIN_PAGE, last_revision_of(page));
+        status = kv__origin_put(m, kv__origin_key_bytes(&key), (struct bytes){0}, page);
         w = wire_writer_of(memory, sizeof memory);
         wire_put_bytes(&w, block);
     }
-    return status == STATUS_OK ? put(m, open_key(), record, bytes_of(memory, w.len)) : status;
+    return status == STATUS_OK ? kv__origin_put(m, open_key(), record, bytes_of(memory, w.len))
+                               : status;
 }
 
 static enum status store(struct kv_machine *m, const struct kv_origin *origin) {
@@ -125,46 +80,22 @@ static enum status store(struct kv_machine *m, const struct kv_origin *origin) {
     struct bytes record;
     struct kv_origin_block block;
     bool is_split = false;
-    enum status status = get(m, newest_key(), &record);
+    enum status status = kv__origin_get(m, newest_key(), &record);
     if (status == STATUS_OK && origin->user.len > 0)
         status = store_user(m, origin->user, &stored.user_id);
     if (status == STATUS_OK)
-        status =
-            kv__origin_block_add(body_of(record), stored, m->meta.logged_ms, &block, &is_split);
+        status = kv__origin_block_add(kv__origin_body(record), stored, m->meta.logged_ms, &block,
+                                      &is_split);
     if (status == STATUS_OK && is_split)
-        status = store_full_block(m, body_of(record));
-    return status == STATUS_OK ? put(m, newest_key(), record, bytes_of(block.data, block.len))
-                               : status;
+        status = store_full_block(m, kv__origin_body(record));
+    return status == STATUS_OK
+               ? kv__origin_put(m, newest_key(), record, bytes_of(block.data, block.len))
+               : status;
 }
 
-/* Removes the records that end at a revision from `from`, included, to `to`, excluded. */
-static enum status remove_between(struct kv_machine *m, enum part part, int64_t from, int64_t to) {
-    struct key first = key_of(part, from);
-    struct key end = key_of(part, to);
-    struct kv_cursor cursor;
-    enum status status = kv__cursor_seek_in_table(&cursor, &m->view, bytes_of_key(&first));
-    for (size_t i = 0; status == STATUS_OK && i < SWEEP_RECORDS_MAX; i++) {
-        if (bytes_compare(cursor.key, bytes_of_key(&end)) >= 0)
-            break;
-        status = kv__machine_remove(m, cursor.key, cursor.record);
-        if (status == STATUS_OK)
-            status = kv__cursor_next(&cursor);
-    }
-    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
-}
-
-static int64_t swept_until(const struct kv_meta *meta) {
-    return meta->sweep_revision != 0 ? meta->sweep_revision - meta->sweep_revision % SWEEP_STRIDE
-                                     : meta->compact_revision;
-}
-
-static enum status follow_sweep(struct kv_machine *m, const struct kv_meta *before) {
-    int64_t from = m->meta.compact_revision > before->compact_revision ? 0 : swept_until(before);
-    int64_t to = swept_until(&m->meta);
-    if (to <= from)
-        return STATUS_OK;
-    enum status status = remove_between(m, PART_PAGE, from, to);
-    return status == STATUS_OK ? remove_between(m, PART_USER, from, to) : status;
+static enum status store_message(struct kv_machine *m, struct bytes message) {
+    struct kv_origin_key key = kv__origin_key(KV_ORIGIN_MESSAGE, m->meta.revision);
+    return kv__origin_put(m, kv__origin_key_bytes(&key), (struct bytes){0}, message);
 }
 
 enum status kv__origin_apply(struct kv_machine *m, const struct kv_request *request,
@@ -173,8 +104,10 @@ enum status kv__origin_apply(struct kv_machine *m, const struct kv_request *requ
     if (m->meta.revision > before->revision) {
         const struct kv_origin origin = kv__request_origin(request);
         status = store(m, &origin);
+        if (status == STATUS_OK && origin.message.len > 0)
+            status = store_message(m, origin.message);
     }
-    return status == STATUS_OK ? follow_sweep(m, before) : status;
+    return status == STATUS_OK ? kv__origin_sweep(m, request, before) : status;
 }
 
 /* ---- Reading ------------------------------------------------------------------------------- */
@@ -212,12 +145,18 @@ static enum status walk_page(struct walk *walk, struct bytes page) {
     return status;
 }
 
-static enum status walk_full_pages(struct kv_machine *m, struct walk *walk) {
-    struct key first = key_of(PART_PAGE, walk->first);
+enum status kv__origin_page_each(struct bytes page, kv_origin_visit *visit, void *context) {
+    return walk_page(&(struct walk){.last = INT64_MAX, .visit = visit, .context = context}, page);
+}
+
+static enum status walk_pages(struct kv_machine *m, enum kv_origin_part part, struct walk *walk) {
+    struct kv_origin_key first = kv__origin_key(part, walk->first);
+    struct kv_origin_key end = kv__origin_key(part, INT64_MAX);
     struct kv_cursor cursor;
-    enum status status = kv__cursor_seek_in_table(&cursor, &m->view, bytes_of_key(&first));
+    enum status status = kv__cursor_seek_before(&cursor, &m->view, kv__origin_key_bytes(&first),
+                                                kv__origin_key_bytes(&end));
     while (status == STATUS_OK && !walk->is_done) {
-        status = walk_page(walk, body_of(cursor.record));
+        status = walk_page(walk, kv__origin_body(cursor.record));
         if (status == STATUS_OK && !walk->is_done)
             status = kv__cursor_next(&cursor);
     }
@@ -227,14 +166,14 @@ static enum status walk_full_pages(struct kv_machine *m, struct walk *walk) {
 static enum status walk_all(struct kv_machine *m, struct walk walk) {
     struct bytes page = {0};
     struct bytes block = {0};
-    enum status status = walk_full_pages(m, &walk);
+    enum status status = walk_pages(m, KV_ORIGIN_PAGE, &walk);
     if (status == STATUS_OK && !walk.is_done)
-        status = get(m, open_key(), &page);
+        status = kv__origin_get(m, open_key(), &page);
     if (status == STATUS_OK)
-        status = walk_page(&walk, body_of(page));
+        status = walk_page(&walk, kv__origin_body(page));
     if (status == STATUS_OK && !walk.is_done)
-        status = get(m, newest_key(), &block);
-    return status == STATUS_OK && block.data ? walk_block(&walk, body_of(block)) : status;
+        status = kv__origin_get(m, newest_key(), &block);
+    return status == STATUS_OK && block.data ? walk_block(&walk, kv__origin_body(block)) : status;
 }
 
 enum status kv__origin_each(struct kv_machine *m, kv_origin_visit *visit, void *context) {
@@ -248,43 +187,74 @@ static void copy_origin(void *context, const struct kv_stored_origin *origin) {
     *(struct kv_stored_origin *)context = *origin;
 }
 
-enum status kv_machine_origin(struct kv_machine *m, int64_t revision,
-                              struct kv_origin *ret_origin) {
+static enum status find_stored(struct kv_machine *m, int64_t revision,
+                               struct kv_stored_origin *stored) {
+    const struct walk walk = {revision, revision, copy_origin, stored, .is_done = false};
+    struct walk of_kept = walk;
+    enum status status = revision < m->meta.compact_revision
+                             ? walk_pages(m, KV_ORIGIN_KEPT_PAGE, &of_kept)
+                             : STATUS_OK;
+    return status == STATUS_OK && stored->at_ms == 0 ? walk_all(m, walk) : status;
+}
+
+static enum status find_user(struct kv_machine *m, int64_t revision, uint32_t id,
+                             struct bytes *ret_record) {
+    struct kv_origin_key key = user_key(KV_ORIGIN_USER, revision, id);
+    struct kv_origin_key kept = user_key(KV_ORIGIN_KEPT_USER, revision, id);
+    enum status status = kv__view_get(&m->view, kv__origin_key_bytes(&key), ret_record);
+    return status == STATUS_NOT_FOUND
+               ? kv__view_get(&m->view, kv__origin_key_bytes(&kept), ret_record)
+               : status;
+}
+
+enum status kv__origin_of_version(struct kv_machine *m, int64_t revision,
+                                  struct kv_origin *ret_origin) {
     struct kv_stored_origin stored = {0};
-    struct bytes user = {0};
-    enum status status = STATUS_OK;
-    if (revision > 0 && revision >= m->meta.compact_revision)
-        status = walk_all(m, (struct walk){.first = revision,
-                                           .last = revision,
-                                           .visit = copy_origin,
-                                           .context = &stored});
-    if (status == STATUS_OK && stored.user_id != 0) {
-        struct key key = user_key(revision, stored.user_id);
-        status = kv__view_get(&m->view, bytes_of_key(&key), &user);
+    struct bytes user = {0}, message = {0};
+    struct kv_origin_key message_key = kv__origin_key(KV_ORIGIN_MESSAGE, revision);
+    enum status status = revision > 0 ? find_stored(m, revision, &stored) : STATUS_OK;
+    if (status == STATUS_OK && stored.user_id != 0)
+        status = find_user(m, revision, stored.user_id, &user);
+    if (status == STATUS_NOT_FOUND && revision < m->meta.compact_revision) {
+        *ret_origin = (struct kv_origin){0}; /* a sweep without `keeps_origins` took the name */
+        return STATUS_OK;
     }
+    if (status == STATUS_OK && stored.at_ms != 0)
+        status = kv__origin_get(m, kv__origin_key_bytes(&message_key), &message);
     if (status != STATUS_OK)
         return status == STATUS_NOT_FOUND ? STATUS_CORRUPT : status;
     *ret_origin = (struct kv_origin){.at_ms = stored.at_ms,
                                      .cause = stored.cause,
-                                     .user = body_of(user),
-                                     .address = stored.address};
+                                     .user = kv__origin_body(user),
+                                     .address = stored.address,
+                                     .message = kv__origin_body(message)};
     return STATUS_OK;
 }
 
-/* The permission to read a key must not reveal who writes other keys. */
+enum status kv_machine_origin(struct kv_machine *m, int64_t revision,
+                              struct kv_origin *ret_origin) {
+    return kv__origin_of_version(m, revision >= m->meta.compact_revision ? revision : 0,
+                                 ret_origin);
+}
+
+/* The permission to read a key must not reveal who writes other keys. Of the compacted versions,
+ * only the one that was in force at the compacted revision counts. */
 static enum status read_change(struct kv_machine *m, const struct kv_key_change *change,
                                struct kv_origin *ret_origin) {
     struct kv_slot slot;
     struct kv_version version = {0};
+    bool is_compacted = change->revision < m->meta.compact_revision;
     enum status status = kv__key_find(m, KV_TABLE_KEY, change->key, &slot);
     if (status == STATUS_OK && !slot.is_found)
         status = kv__key_find(m, KV_TABLE_DELETED, change->key, &slot);
-    if (status == STATUS_OK && slot.is_found)
+    if (status == STATUS_OK && slot.is_found && is_compacted)
+        status = kv__version_at(m, slot.entry.place, m->meta.compact_revision, &version);
+    else if (status == STATUS_OK && slot.is_found)
         status = kv__version_until(m, slot.entry.place, change->revision, &version);
     if (status != STATUS_OK && status != STATUS_NOT_FOUND)
         return status;
-    bool is_change = version.place.revision == change->revision;
-    return kv_machine_origin(m, is_change ? change->revision : 0, ret_origin);
+    bool is_change = status == STATUS_OK && version.place.revision == change->revision;
+    return kv__origin_of_version(m, is_change ? change->revision : 0, ret_origin);
 }
 
 enum status kv__origins_read(struct kv_machine *m, const struct kv_request *request,

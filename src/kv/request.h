@@ -223,8 +223,15 @@ struct kv_auth_response {
 /* The client that sends a write. It has no effect on permissions. */
 struct kv_sender {
     struct ip address;
-    struct bytes name; /* certificate name, if the caller has no user; at most KEY_BYTES_MAX */
+    struct bytes name;    /* certificate name, if the caller has no user; at most KEY_BYTES_MAX */
+    struct bytes message; /* why it writes; empty: it gives no reason. Needs `keeps_origins` */
 };
+
+#define KV_MESSAGE_BYTES_MAX ((size_t)200)
+#define KV_MESSAGE_LIMIT_TEXT "message: at most 200 bytes"
+#define KV_MESSAGE_VERSION_TEXT \
+    "a message needs Phalanx 3.1 or later on every member: upgrade them, or write without a " \
+    "message"
 
 /* Stored, so the numbers never change. */
 enum kv_cause { KV_CAUSE_REQUEST = 0, KV_CAUSE_LEASE_REVOKED = 1, KV_CAUSE_LEASE_EXPIRED = 2 };
@@ -236,6 +243,7 @@ struct kv_origin {
     enum kv_cause cause;
     struct bytes user; /* empty: none */
     struct ip address;
+    struct bytes message; /* empty: none */
 };
 
 /* A revision, and a key that it changed. */
@@ -324,6 +332,7 @@ struct kv_request {
     bool sweeps_little;     /* one cleanup step per added version; needs KV_FORMAT_2_1 */
     bool has_origin;        /* `wall_at_ms`, user and `sender` are stored; needs KV_FORMAT_2_3 */
     bool has_lock_origins;  /* origins are kept for lock keys (lock_key.h); needs KV_FORMAT_2_4 */
+    bool keeps_origins;     /* through a sweep (origin_sweep.c); needs KV_FORMAT_3_1 */
     uint64_t wall_at_ms;    /* when the write was proposed; needs KV_FORMAT_2_2; 0: unset */
     struct kv_sender sender;
     const struct kv_key_change *changes;

@@ -121,6 +121,8 @@ static enum status settle(struct kv_cursor *cursor) {
         struct bytes key = least_key(cursor);
         if (!key.data || (key.len > 0 && key.data[0] > cursor->last_table))
             return STATUS_NOT_FOUND;
+        if (cursor->end.data && bytes_compare(key, cursor->end) >= 0)
+            return STATUS_NOT_FOUND;
         bool is_deleted;
         cursor->view->work += KV_RECORD_WORK;
         if (kv__view_is_exhausted(cursor->view))
@@ -136,7 +138,8 @@ static enum status settle(struct kv_cursor *cursor) {
 }
 
 static enum status seek(struct kv_cursor *cursor, struct kv_view *view, struct bytes key,
-                        uint8_t last_table) {
+                        uint8_t last_table, struct bytes end) {
+    cursor->end = end;
     cursor->view = view;
     cursor->last_table = last_table;
     cursor->key = (struct bytes){0};
@@ -148,12 +151,17 @@ static enum status seek(struct kv_cursor *cursor, struct kv_view *view, struct b
 }
 
 enum status kv__cursor_seek(struct kv_cursor *cursor, struct kv_view *view, struct bytes key) {
-    return seek(cursor, view, key, UINT8_MAX);
+    return seek(cursor, view, key, UINT8_MAX, (struct bytes){0});
 }
 
 enum status kv__cursor_seek_in_table(struct kv_cursor *cursor, struct kv_view *view,
                                      struct bytes key) {
-    return seek(cursor, view, key, key.data[0]);
+    return seek(cursor, view, key, key.data[0], (struct bytes){0});
+}
+
+enum status kv__cursor_seek_before(struct kv_cursor *cursor, struct kv_view *view, struct bytes key,
+                                   struct bytes end) {
+    return seek(cursor, view, key, UINT8_MAX, end);
 }
 
 enum status kv__cursor_next(struct kv_cursor *cursor) {

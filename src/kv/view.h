@@ -37,6 +37,7 @@ struct kv_cursor {
     struct bytes key;                     /* of the current record */
     struct bytes record;
     uint8_t last_table;
+    struct bytes end; /* excluded; data NULL: none */
 };
 
 /* Move to the first record at or after `key`, or to the next one.
@@ -53,5 +54,9 @@ MUST_USE enum status kv__cursor_next(struct kv_cursor *cursor);
  * the tombstones of later tables. */
 MUST_USE enum status kv__cursor_seek_in_table(struct kv_cursor *cursor, struct kv_view *view,
                                               struct bytes key);
+
+/* Likewise, but the iteration ends before the key `end`, which the cursor borrows. */
+MUST_USE enum status kv__cursor_seek_before(struct kv_cursor *cursor, struct kv_view *view,
+                                            struct bytes key, struct bytes end);
 
 #endif

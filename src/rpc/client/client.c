@@ -3,6 +3,7 @@
 #include "rpc/client/client_internal.h"
 #include "rpc/transport/channel.h"
 #include "rpc/transport/credentials.h"
+#include "rpc/transport/message_paths.h"
 #include "rpc/transport/metadata.h"
 #include "rpc/transport/tls_client.h"
 
@@ -297,7 +298,12 @@ enum status rpc_client_start(struct rpc_client *client, const struct kv_request 
     enum status status = rpc__encode_kv_request(request, &body);
     if (status != STATUS_OK)
         return status;
-    return rpc__client_start(client, methods[request->operation], body, timeout_ms, NULL, 0, tag);
+    const struct bytes message = request->sender.message;
+    const grpc_metadata extra = rpc__message_metadata(message);
+    status = rpc__client_start(client, rpc__path_for_message(methods[request->operation], message),
+                               body, timeout_ms, &extra, message.len > 0, tag);
+    grpc_slice_unref(extra.value);
+    return status;
 }
 
 enum status rpc_client_start_method(struct rpc_client *client, const char *method,

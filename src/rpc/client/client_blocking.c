@@ -4,6 +4,7 @@
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_inspect.h"
+#include "rpc/transport/message_paths.h"
 #include "rpc/transport/metadata.h"
 #include "rpc/transport/tls_client.h"
 
@@ -177,14 +178,17 @@ void rpc_client_etcd(struct rpc_client *client, const struct kv_request *request
                      struct kv_response *ret_response, struct rpc_outcome *ret_outcome) {
     const char *method = NULL;
     struct bytes body;
-    grpc_slice message = rpc__etcd_client_encode(request, txn, &method);
-    const grpc_metadata page = rpc__page_bytes_metadata(request->page_bytes);
-    if (ask_with(client, method, message, request->page_bytes > 0 ? &page : NULL, timeout_ms,
-                 ret_outcome, &body) &&
+    const struct bytes message = request->sender.message;
+    grpc_slice encoded = rpc__etcd_client_encode(request, txn, &method);
+    const grpc_metadata extra = message.len > 0 ? rpc__message_metadata(message)
+                                                : rpc__page_bytes_metadata(request->page_bytes);
+    bool has_extra = message.len > 0 || request->page_bytes > 0;
+    if (ask_with(client, rpc__path_for_message(method, message), encoded, has_extra ? &extra : NULL,
+                 timeout_ms, ret_outcome, &body) &&
         rpc__etcd_client_decode(client->queue->memory, body, request->operation, ret_response) !=
             STATUS_OK)
         outcome_unreadable(ret_outcome);
-    grpc_slice_unref(page.value);
+    grpc_slice_unref(extra.value);
 }
 
 void rpc_client_inspect(struct rpc_client *client, const struct kv_request *request,

@@ -178,6 +178,7 @@ void rpc__map_origin(struct rpc__map *m, phalanx_v1_Origin *message, struct kv_o
         return;
     RPC__MAP(Origin, time_ms, origin->at_ms);
     RPC__MAP_BYTES(Origin, user, origin->user);
+    RPC__MAP_BYTES(Origin, message, origin->message);
     RPC__MAP_ENUM(Origin, cause, origin->cause, causes);
     char *address = rpc__allocated(upb_Arena_Malloc(m->arena, IP_TEXT_BYTES));
     if (!m->is_decoding)

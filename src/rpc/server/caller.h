@@ -13,6 +13,7 @@ struct rpc__caller {
     bool has_ended; /* invalid token: no user is set, and the first response reports it */
     struct auth_login login;
     struct kv_sender sender;
+    uint8_t message[KV_MESSAGE_BYTES_MAX + 1]; /* of `sender`; one byte more shows it too long */
 };
 
 /* The call's caller, which is not shared yet. Makes one without a user if there is none. */

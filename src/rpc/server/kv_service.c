@@ -65,6 +65,10 @@ void rpc__kv_hand_over(struct rpc_call *call) {
         rpc__sender_find(call);
     call->request.caller = rpc__caller_of(call->caller);
     call->request.sender = call->caller != NULL ? call->caller->sender : (struct kv_sender){0};
+    if (call->request.sender.message.len > KV_MESSAGE_BYTES_MAX) {
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, KV_MESSAGE_LIMIT_TEXT);
+        return;
+    }
     call->has_request = true;
     if (call->origin != NULL) {
         call->request.page_bytes = call->origin->page_bytes;

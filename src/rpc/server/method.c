@@ -2,6 +2,7 @@
 
 #include "rpc/server/permit.h"
 #include "rpc/server/send.h"
+#include "rpc/transport/message_paths.h"
 
 #include <stdio.h>
 
@@ -104,9 +105,15 @@ void *rpc__service_state(const struct rpc_server *server, const struct rpc_servi
 }
 
 /* An empty path finds the first route, and so never a permission check. */
-struct rpc__route *rpc__route_find(struct rpc_server *server, struct bytes path) {
+static struct rpc__route *find_route(struct rpc_server *server, struct bytes path) {
     for (size_t i = 0; i < server->route_count; i++)
         if (bytes_equal(server->routes[i].path, path))
             return &server->routes[i];
     return &server->routes[0];
+}
+
+struct rpc__route *rpc__route_find(struct rpc_server *server, struct bytes path) {
+    struct rpc__route *route = find_route(server, path);
+    return route == &server->routes[0] ? find_route(server, rpc__path_without_message(path))
+                                       : route;
 }

@@ -5,9 +5,13 @@
 #include "rpc/server/in_process.h"
 
 /* The name shares the memory of the login's user, which takes precedence. */
-static void set_sender(struct rpc_call *call, struct ip address, struct bytes name) {
+static void set_sender(struct rpc_call *call, struct ip address, struct bytes name,
+                       struct bytes message) {
     struct rpc__caller *caller = rpc__caller_own(call);
-    caller->sender = (struct kv_sender){.address = address};
+    message.len = least(message.len, sizeof caller->message);
+    if (message.len > 0)
+        message.data = memcpy(caller->message, message.data, message.len);
+    caller->sender = (struct kv_sender){.address = address, .message = message};
     if (caller->login.caller.user.len > 0 || name.len == 0)
         return;
     memcpy(caller->login.user, name.data, name.len);
@@ -39,7 +43,8 @@ void rpc__sender_find(struct rpc_call *call) {
     char address[NODE_CLIENT_BYTES_MAX];
     rpc__call_address(call, address);
     set_sender(call, ip_parse(address),
-               bytes_of(name, has_user ? 0 : copy_certificate_name(call, name)));
+               bytes_of(name, has_user ? 0 : copy_certificate_name(call, name)),
+               rpc__metadata_find(&call->metadata, RPC__MESSAGE));
 }
 
 struct bytes rpc__sender_encode(const struct rpc_call *call,
@@ -49,6 +54,7 @@ struct bytes rpc__sender_encode(const struct rpc_call *call,
     if (call->has_request && kv_request_is_write(&call->request)) {
         wire_put_bytes(&w, bytes_of(sender->address.data, sender->address.len));
         wire_put_bytes(&w, sender->name);
+        wire_put(&w, sender->message.data, sender->message.len);
     }
     return bytes_of(memory, w.len);
 }
@@ -59,5 +65,5 @@ void rpc__sender_take(struct rpc_call *call, struct bytes encoded) {
     bool is_address = ip_of_bytes(wire_get_bytes(&r), &address);
     struct bytes name = wire_get_bytes(&r);
     if (is_address && !r.has_failed && name.len <= KEY_BYTES_MAX)
-        set_sender(call, address, name);
+        set_sender(call, address, name, bytes_of(r.data, r.len));
 }

@@ -1,6 +1,6 @@
-/* The client's address and certificate name, for the origin of its writes. They are kept with the
- * call's caller, so the calls inside the server that share it have them too. Private to the module.
- */
+/* The client's address, certificate name and message, for the origin of its writes. They are kept
+ * with the call's caller, so the calls inside the server that share it have them too. Private to the
+ * module. */
 #ifndef PHALANX_RPC_SERVER_SENDER_H
 #define PHALANX_RPC_SERVER_SENDER_H
 
@@ -16,7 +16,7 @@ struct rpc_call;
 void rpc__sender_find(struct rpc_call *call);
 
 /* What a node says of the sender when it forwards a call; empty for a read. Borrows `memory`. */
-#define RPC__SENDER_BYTES_MAX (4 + IP_V6_BYTES + KEY_BYTES_MAX)
+#define RPC__SENDER_BYTES_MAX (4 + IP_V6_BYTES + KEY_BYTES_MAX + KV_MESSAGE_BYTES_MAX)
 struct bytes rpc__sender_encode(const struct rpc_call *call,
                                 uint8_t memory[static RPC__SENDER_BYTES_MAX]);
 

@@ -12,6 +12,8 @@
 /* Request metadata of a Range in key order: a decimal number of bytes. The response then ends after
  * about that many instead of at its limit, which only etcd needs. */
 #define RPC__PAGE_BYTES "phalanx-page-bytes"
+/* Request metadata of a write: its message (message_paths.h). */
+#define RPC__MESSAGE "phalanx-message-bin"
 /* Request metadata that marks a call as forwarded by another node. */
 #define RPC__FORWARDED "phalanx-forwarded"
 /* On a forwarded call, with authentication enabled: the signed caller (auth_caller_sign). */
@@ -30,6 +32,13 @@ static inline struct bytes rpc__metadata_find(const grpc_metadata_array *metadat
         if (grpc_slice_str_cmp(metadata->metadata[i].key, key) == 0)
             return rpc__slice_bytes(&metadata->metadata[i].value);
     return bytes_of(NULL, 0);
+}
+
+/* The caller releases the value. */
+static inline grpc_metadata rpc__message_metadata(struct bytes message) {
+    return (grpc_metadata){.key = grpc_slice_from_static_string(RPC__MESSAGE),
+                           .value = grpc_slice_from_copied_buffer((const char *)message.data,
+                                                                  message.len)};
 }
 
 /* The caller releases the value. */
