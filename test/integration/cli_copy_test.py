@@ -214,7 +214,7 @@ def from_context_reads_a_cluster_with_other_credentials(story):
     def cli(*words, **variables):
         return run(*words, "-timeout", "60s", **home, **variables)
 
-    status, out, err = cli("diff", "app", "-from-context", "stage", "-context", "prod", "-check")
+    status, out, err = cli("diff", "app", "-from-context", "stage", "-context", "prod", "-check", "-diff")
     expect(status == PRECONDITION and b"context stage" in out and b"-stage\n+prod\n" in out, status, out, err)
     done = cli("cp", "app", "app", "-from-context", "stage", "-addr", nodes["prod"].address, PHALANX_CLUSTER_KEY=NEW)
     expect(done[0] == OK and cli("get", "app/color", "-context", "prod")[1] == b"stage", done)

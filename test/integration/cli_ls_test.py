@@ -23,17 +23,17 @@ def lists_awkward_keys(story):
     expect(sh.ok("ls") == sh.ok("ls", "app/") == b"", "an empty store is no error")
     folders.fill(sh, AWKWARD)
     folders.expect_every_folder(sh, AWKWARD)
-    lines = sh.ok("ls", "app").splitlines()
+    lines = sh.ok("ls", "app/").splitlines()
     expect(lines == [b"app/", b"app//", b"app/a b", b"app/db", b"app/db/", b"app/db0", b"app/it's \"so\"",
                      rb"app/line\nbreak", rb"app/nul\x00/", rb"app/\xff\xfe/"], lines)
-    expect(sh.ok("ls", "app/").splitlines() == lines)
-    expect(sh.ok("ls", "-R", "app") == sh.ok("scan", "-prefix", "app/", "-keys-only"))
+    expect(sh.ok("ls", "app").splitlines() == [b"app", *lines])
+    expect(sh.ok("ls", "-R", "app/") == sh.ok("scan", "-prefix", "app/", "-keys-only"))
     expect(sh.ok("ls", "app.conf") == sh.ok("ls", "-R", "app.conf") == b"app.conf\n")
     expect(sh.ok("ls", AWKWARD[-1]) == AWKWARD[-1] + b"\n")
     for missing in "ap", "app.conf/", "registry", "app///":
         expect(sh.fails(NOT_FOUND, "ls", missing, says=["no such key or folder"]) == b"")
     expect(json.loads(sh.fails(NOT_FOUND, "ls", "ap", "-o", "json")) == {"items": [], "more": False})
-    items = sh.json("ls", "app")["items"]
+    items = sh.json("ls", "app/")["items"]
     expect(items[-1] == {"key_base64": base64.b64encode(b"app/\xff\xfe/").decode(), "folder": True}, items)
     expect((items[0]["key"], items[0]["folder"], items[0]["size"]) == ("app/", False, 5), items)
 

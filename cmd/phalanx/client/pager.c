@@ -120,6 +120,12 @@ enum cli_exit cli_pager_read(struct cli_pager *pager) {
     pager->is_at_end = !page->has_more;
     if (range->revision == 0)
         range->revision = pager->page.revision;
+    if (pager->is_at_end && pager->next_span.key.len > 0) {
+        range->span = pager->next_span;
+        pager->next_span = (struct kv_span){0};
+        pager->is_at_end = false;
+        return CLI_EXIT_OK;
+    }
     fit_bounds(pager, page);
     if (page->item_count > 0)
         continue_after(pager, page->items[page->item_count - 1].key);

@@ -8,6 +8,7 @@ struct cli_pager {
     struct cli_caller *caller;
     const char *command;
     struct kv_request request; /* for the next page */
+    struct kv_span next_span;  /* is read after the first one, unless its key is empty */
     size_t page_bytes_max;     /* halved by each page that times out */
     size_t read_count;         /* of items, in all pages */
     uint8_t *start;            /* of the next page, if it is not the first */

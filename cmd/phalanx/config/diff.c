@@ -10,6 +10,8 @@
 
 struct diff {
     const struct cli_flags *flags;
+    struct cli_pair pair;
+    bool shows_values; /* -check runs in CI, whose logs must not get passwords */
     struct cli_folder a;
     struct cli_place b;
     char note[128]; /* where A is from; empty: from the same state as B */
@@ -18,14 +20,31 @@ struct diff {
     struct json json;
 };
 
-static void print_json(struct json *json, const struct cli_diff_side *a,
+static const char *action_of(const struct cli_diff_side *a, const struct cli_diff_side *b) {
+    if (!a->exists)
+        return "create";
+    return b->exists ? "update" : "delete";
+}
+
+static bool print_text(const struct diff *d, const struct cli_diff_side *a,
                        const struct cli_diff_side *b) {
-    const char *action = b->exists ? "update" : "delete";
+    if (d->shows_values)
+        return cli_diff_print("diff", a, b);
+    printf("%s\t", action_of(a, b));
+    cli_print_escaped(stdout, b->exists ? b->key : a->key);
+    putchar('\n');
+    return true;
+}
+
+static void print_json(struct diff *d, const struct cli_diff_side *a,
+                       const struct cli_diff_side *b) {
+    struct json *json = &d->json;
     json_open(json, NULL, '{');
-    json_text(json, "action", a->exists ? action : "create");
+    json_text(json, "action", action_of(a, b));
     cli_json_bytes(json, "old_key", a->key, CLI_RAW);
     cli_json_bytes(json, "key", b->key, CLI_RAW);
-    cli_diff_json(json, a, b);
+    if (d->shows_values)
+        cli_diff_json(json, a, b);
     json_close(json, '}');
 }
 
@@ -33,7 +52,7 @@ static enum cli_exit print_pair(void *context, const struct cli_folder_item *ite
                                 const struct kv_item *stored) {
     struct diff *d = context;
     d->b_count += stored != NULL;
-    if (item && stored && bytes_equal(item->value, stored->value))
+    if (item != NULL && cli_folder_item_equals(item, stored))
         return CLI_EXIT_OK;
     d->different_count++;
     struct arena keys = {0};
@@ -41,7 +60,7 @@ static enum cli_exit print_pair(void *context, const struct cli_folder_item *ite
     struct cli_diff_side b = {.exists = stored != NULL};
     struct bytes name = {0};
     if (stored != NULL) {
-        name = bytes_of(stored->key.data + d->b.len, stored->key.len - d->b.len);
+        name = cli_place_name(&d->b, stored->key);
         b.value = stored->value;
     }
     if (item != NULL) {
@@ -51,8 +70,8 @@ static enum cli_exit print_pair(void *context, const struct cli_folder_item *ite
     a.key = cli_place_key(&d->a.place, name, &keys);
     b.key = cli_place_key(&d->b, name, &keys);
     if (d->flags->is_json)
-        print_json(&d->json, &a, &b);
-    bool is_printed = d->flags->is_json || cli_diff_print("diff", &a, &b);
+        print_json(d, &a, &b);
+    bool is_printed = d->flags->is_json || print_text(d, &a, &b);
     arena_close(&keys);
     return is_printed && !ferror(stdout) ? CLI_EXIT_OK : CLI_EXIT_ERROR;
 }
@@ -89,14 +108,15 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
     struct diff *d = context;
     int64_t revision = cli_source_is_live(d->flags) ? d->a.revision : 0;
     struct cli_comparison comparison = {&d->a, &d->b, revision, print_pair, .context = d};
-    if (d->a.count == 0 && d->b.is_key && !d->a.place.is_key)
-        CHECK(cli_place_init(&d->a.place, bytes_of(d->a.place.path, d->a.place.len - 1), true));
+    enum cli_exit end = cli_pair_check_habit(&d->pair, caller);
+    if (end != CLI_EXIT_OK)
+        return end;
     describe_source(d);
     if (d->flags->is_json) {
         d->json = cli_json_begin();
         json_open(&d->json, "changes", '[');
     }
-    enum cli_exit end = cli_folder_compare(&comparison, caller);
+    end = cli_folder_compare(&comparison, caller);
     if (d->flags->is_json) {
         json_close(&d->json, ']');
         json_i64(&d->json, "old_revision", d->a.revision);
@@ -109,12 +129,12 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
 
 enum cli_exit cli_run_diff(const struct cli_invocation *invocation) {
     struct diff d = {invocation->flags, .a.command = "diff"};
-    const struct cli_pair pair = {d.flags, invocation->arguments[0],
-                                  invocation->arguments[invocation->argument_count - 1], &d.a,
-                                  &d.b};
+    d.shows_values = !d.flags->fails_on_difference || d.flags->wants_diff;
+    d.pair = (struct cli_pair){d.flags, invocation->arguments[0],
+                               invocation->arguments[invocation->argument_count - 1], &d.a, &d.b};
     if (invocation->argument_count == 1 && cli_source_is_live(d.flags))
         return CLI_USAGE("diff: give a second key or folder, or -time, -rev or -from-context");
-    enum cli_exit end = cli_pair_run(&pair, run, &d);
+    enum cli_exit end = cli_pair_run(&d.pair, run, &d);
     arena_close(&d.a.arena);
     return end;
 }

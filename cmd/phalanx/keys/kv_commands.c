@@ -1,4 +1,5 @@
 /* put, get, delete: mostly one request each. */
+#include "base/key_name.h"
 #include "phalanx/client/listing.h"
 #include "phalanx/client/messages.h"
 #include "phalanx/client/password.h"
@@ -309,6 +310,7 @@ static void suggest_undo(const struct cli_flags *flags, struct bytes prefix, int
     (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
     (void)fputs("to undo: ", stderr);
     cli_print_key_command(stderr, "undo", prefix);
+    (void)fputs(flags->is_prefix && !key_name_is_folder(prefix) ? " -prefix" : "", stderr);
     (void)fprintf(stderr, " -revisions %" PRId64, first_revision);
     if (last_revision > first_revision)
         (void)fprintf(stderr, "-%" PRId64, last_revision);

@@ -13,7 +13,7 @@
 #include "phalanx/migration/ttls.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/export_format.h"
-#include "phalanx/shared/folder/folder.h"
+#include "phalanx/shared/folder/place.h"
 #include "phalanx/shared/past/origin.h"
 #include "phalanx/shared/past/past.h"
 
@@ -25,11 +25,11 @@
 
 struct export {
     const struct cli_invocation *invocation;
-    struct bytes name;       /* the argument; empty: there is none */
-    struct cli_folder named; /* what it stands for */
+    struct bytes name;                           /* the argument; empty: there is none */
+    struct cli_place parts[CLI_PLACE_PARTS_MAX]; /* what exists of it */
     uint8_t span_end[KEY_BYTES_MAX];
-    struct kv_span span;
-    struct cli_ttls ttls; /* of the current page */
+    struct kv_span span, next_span; /* as in struct cli_pager */
+    struct cli_ttls ttls;           /* of the current page */
     struct cli_progress progress;
     uint64_t count;
     uint64_t omitted_count;
@@ -61,13 +61,17 @@ static enum cli_exit find_changes(struct export *export, struct cli_caller *call
                                   int64_t revision) {
     export->past.caller = caller;
     enum cli_exit end = CLI_EXIT_OK;
-    if (export->past.flags->before_at_ms != 0)
+    bool searches_deletes = export->past.flags->before_at_ms != 0;
+    if (searches_deletes && export->past.is_name)
+        end = cli_past_begin(&export->past);
+    if (searches_deletes && end == CLI_EXIT_OK)
         end = cli_past_live(&export->past,
                             revision > EARLIER_REVISIONS ? revision - EARLIER_REVISIONS : 1);
     if (end != CLI_EXIT_OK)
         return end;
     cli_pager_init(&export->changes, cli_caller_new_beside(caller, export->past.flags), "export",
                    &export->span, 0);
+    export->changes.next_span = export->next_span;
     export->changes.request.range.min_mod_revision = revision + 1;
     return cli_pager_next(&export->changes, &export->newer);
 }
@@ -113,19 +117,26 @@ static enum cli_exit check_space(const struct export *export, struct cli_caller 
     return CLI_EXIT_ERROR;
 }
 
+/* 0 becomes the newest revision. */
 static enum cli_exit find_named(struct export *export, struct cli_caller *caller,
-                                int64_t revision) {
-    struct cli_folder *named = &export->named;
-    *named = (struct cli_folder){.command = "export", .is_probe = true};
-    enum cli_exit end = cli_folder_find(named, caller, export->name, revision);
-    arena_close(&named->arena);
-    if (end == CLI_EXIT_OK && named->count == 0) {
+                                int64_t *revision) {
+    struct cli_place place;
+    struct cli_survey survey = {caller, "export", .revision = *revision};
+    enum cli_exit end = cli_place_of_name(&place, "export", export->name, false);
+    if (end == CLI_EXIT_OK)
+        end = cli_place_narrow(&place, &survey);
+    if (end != CLI_EXIT_OK)
+        return end;
+    if ((place.is_key ? survey.key : survey.folder) == CLI_ABSENT) {
         cli_error("export: no such key or folder: %s", cli_quote_key(export->name).text);
         return CLI_EXIT_NOT_FOUND;
     }
-    export->span = cli_place_span(&named->place, export->span_end);
-    export->past.prefix = cli_place_path(&named->place);
-    return end;
+    *revision = survey.current_revision;
+    if (cli_place_parts(&place, export->parts) > 1)
+        export->next_span = cli_place_span(&export->parts[1], export->span_end);
+    export->span = cli_place_span(&export->parts[0], export->span_end);
+    export->past.is_name = true;
+    return CLI_EXIT_OK;
 }
 
 static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
@@ -135,12 +146,13 @@ static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     int64_t revision = 0;
     enum cli_exit end = cli_revision_find(caller, "export", flags, &revision);
     if (end == CLI_EXIT_OK && export->name.len > 0)
-        end = find_named(export, caller, revision);
+        end = find_named(export, caller, &revision);
     if (end == CLI_EXIT_OK && cli_reads_past(flags))
         end = find_changes(export, caller, revision);
     cli_progress_init(&export->progress, "export", "keys", true);
     export->ttls = (struct cli_ttls){.reader = caller, .flags = flags};
     cli_pager_init(&pager, caller, "export", &export->span, revision);
+    pager.next_span = export->next_span;
     while (end == CLI_EXIT_OK && !pager.is_at_end &&
            (end = cli_pager_read(&pager)) == CLI_EXIT_OK) {
         if (!export->has_begun)

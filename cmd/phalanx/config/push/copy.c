@@ -13,7 +13,7 @@ struct tally {
 };
 
 struct copy {
-    const char *source_name;
+    struct cli_pair pair;
     struct push_delivery delivery;
     struct tally spared;
 };
@@ -39,9 +39,14 @@ static enum cli_exit check_places(const struct copy *c) {
     const char *command = d->source.command;
     if (d->source.count == 0) {
         cli_error("%s: nothing was changed: no such key or folder%s: %s", command,
-                  cli_reads_past(d->flags) ? " at that point in the history" : "", c->source_name);
+                  cli_reads_past(d->flags) ? " at that point in the history" : "",
+                  c->pair.source_name);
         return CLI_EXIT_NOT_FOUND;
     }
+    if (d->waits && !target->is_key && !key_name_is_folder(cli_place_path(target)))
+        return CLI_USAGE("%s: -wait confirms the files of a folder, but %s selects other keys too; "
+                         "end A and B with a slash",
+                         command, target->path);
     bool is_inside = cli_place_contains(source, target);
     bool is_around = cli_place_contains(target, source);
     if (!cli_source_is_live(d->flags) || (!is_inside && !is_around))
@@ -116,6 +121,8 @@ static enum cli_exit deliver(void *context, struct cli_caller *caller) {
     struct push_delivery *d = &c->delivery;
     enum cli_exit end = check_places(c);
     if (end == CLI_EXIT_OK)
+        end = cli_pair_check_habit(&c->pair, caller);
+    if (end == CLI_EXIT_OK)
         end = check_lengths(d);
     if (end == CLI_EXIT_OK && !d->changes.is_move)
         end = check_leases(&d->source);
@@ -132,16 +139,16 @@ static enum cli_exit deliver(void *context, struct cli_caller *caller) {
 }
 
 static enum cli_exit run(const struct cli_invocation *invocation, bool is_move) {
-    struct copy c = {.source_name = invocation->arguments[0]};
+    struct copy c = {0};
     struct push_delivery *d = &c.delivery;
-    const struct cli_pair pair = {invocation->flags, c.source_name, invocation->arguments[1],
-                                  &d->source, &d->changes.target};
+    c.pair = (struct cli_pair){invocation->flags, invocation->arguments[0],
+                               invocation->arguments[1], &d->source, &d->changes.target};
     enum cli_exit end = push_delivery_init(d, invocation->command->name, invocation->flags);
     d->changes.is_move = is_move;
     d->changes.visit_kept = count_spared;
     d->changes.context = &c;
     if (end == CLI_EXIT_OK)
-        end = cli_pair_run(&pair, deliver, &c);
+        end = cli_pair_run(&c.pair, deliver, &c);
     push_delivery_close(d);
     return end;
 }

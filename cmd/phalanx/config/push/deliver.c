@@ -1,6 +1,5 @@
 #include "phalanx/config/push/deliver.h"
 
-#include "base/prefix.h"
 #include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/diff.h"
@@ -57,6 +56,16 @@ static bool has_files(const struct push_delivery *d) {
     return d->source.revision == 0;
 }
 
+static void print_json_differing(struct json *json, const struct cli_changes *c) {
+    json_open(json, "still_differing", '[');
+    for (size_t i = 0; i < c->differing_count; i++) {
+        json_open(json, NULL, '{');
+        cli_json_bytes(json, "key", c->differing[i], CLI_RAW);
+        json_close(json, '}');
+    }
+    json_close(json, ']');
+}
+
 static void print_json(const struct push_delivery *d) {
     const struct cli_changes *c = &d->changes;
     struct json json = cli_json_begin();
@@ -73,6 +82,8 @@ static void print_json(const struct push_delivery *d) {
     }
     json_close(&json, ']');
     push_authors_json(&d->authors, &json);
+    if (!has_files(d))
+        print_json_differing(&json, c);
     json_u64(&json, "kept_keys", c->kept_count);
     json_u64(&json, has_files(d) ? "skipped_files" : "skipped_keys", c->skipped_count);
     json_bool(&json, "dry_run", c->is_dry_run);
@@ -85,6 +96,7 @@ static void print_json(const struct push_delivery *d) {
 static bool print_text(const struct push_delivery *d) {
     const struct cli_changes *c = &d->changes;
     bool shows_diffs = d->flags->wants_diff;
+    size_t differing_count = has_files(d) ? 0 : c->differing_count; /* `push` explains its own */
     for (size_t i = 0; i < c->count; i++) {
         const struct cli_write *write = &c->writes[i];
         const struct cli_diff_side before = side_before(write), after = side_after(write);
@@ -94,11 +106,18 @@ static bool print_text(const struct push_delivery *d) {
         shows_diffs = shows_diffs && cli_diff_print(d->source.command, &before, &after);
     }
     push_authors_print(&d->authors, c->is_dry_run);
+    for (size_t i = 0; i < differing_count; i++) {
+        (void)fputs("differs\t", stdout);
+        cli_print_escaped(stdout, c->differing[i]);
+        puts("\tthe key has or had a lease, so it is left as it is");
+    }
     if (c->kept_count > 0 && !c->deletes && !c->is_move)
         printf("%zu keys %s, and stay without -delete\n", c->kept_count, d->absence);
     if (was_split(c))
         printf("split into revisions %" PRId64 "-%" PRId64 "\n", c->first_revision, c->revision);
-    if (c->count == 0)
+    if (c->count == 0 && differing_count > 0)
+        printf("nothing was written, and %zu keys still differ\n", differing_count);
+    else if (c->count == 0)
         puts("no changes");
     else if (c->is_dry_run)
         printf("would change %zu keys\n", c->count);
@@ -110,6 +129,7 @@ static bool print_text(const struct push_delivery *d) {
 static void print_undo(const struct push_delivery *d, const struct cli_place *place) {
     const struct cli_changes *c = &d->changes;
     cli_print_key_command(stderr, "undo", cli_place_path(place));
+    (void)fputs(place->is_prefix ? " -prefix" : "", stderr);
     (void)fprintf(stderr, " -all-changes -revisions %" PRId64, c->first_revision);
     if (was_split(c))
         (void)fprintf(stderr, "-%" PRId64, c->revision);
@@ -117,21 +137,21 @@ static void print_undo(const struct push_delivery *d, const struct cli_place *pl
 }
 
 /* Whether the target has only the moved keys, and each of them is new. As an argument, a single
- * key would stand for the folder of its name, if there is one. */
+ * key would also stand for the folder of its name, if there is one. */
 static bool can_move_back(const struct cli_changes *c) {
     for (size_t i = 0; i < c->count; i++)
         if (push_overwrites(&c->writes[i]))
             return false;
-    return c->kept_count == 0 && !c->target.is_key &&
-           cli_is_plain_argument(cli_place_path(&c->target)) &&
+    return c->kept_count == 0 && !c->target.is_key && !c->target.is_prefix &&
+           !c->source->place.is_prefix && cli_is_plain_argument(cli_place_path(&c->target)) &&
            cli_is_plain_argument(cli_place_path(&c->source->place));
 }
 
-/* `undo` takes a prefix, so one command can cover both places. */
+/* One command covers both places if a key has moved into the folder of its name, or out of it. */
 static void print_undo_of_move(const struct push_delivery *d) {
     const struct cli_place *source = &d->source.place, *target = &d->changes.target;
     const struct bytes from = cli_place_path(source), to = cli_place_path(target);
-    if (has_prefix(from, to) || has_prefix(to, from)) {
+    if (key_name_selects(from, to) || key_name_selects(to, from)) {
         print_undo(d, from.len < to.len ? source : target);
     } else if (can_move_back(&d->changes)) {
         cli_print_key_command(stderr, "mv", to);

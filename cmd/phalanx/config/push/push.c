@@ -5,11 +5,13 @@
 #include "phalanx/config/push/files.h"
 #include "phalanx/config/push/git.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/folder/habit.h"
 
 #include <stdlib.h>
 
 struct push {
     const char *path;
+    const char *target_name; /* as it was typed */
     bool is_env_file;
     struct push_delivery delivery;
     size_t stale_count; /* kept keys that the hosts get in place of the directory's files */
@@ -71,11 +73,24 @@ static bool read_source(struct push *p) {
     return is_read;
 }
 
+static enum cli_exit check_habit(const struct push *p, struct cli_caller *caller) {
+    const struct push_delivery *d = &p->delivery;
+    const struct cli_habit habit = {p->path,
+                                    p->target_name,
+                                    &d->source,
+                                    &d->changes.target,
+                                    .is_directory = true,
+                                    .deletes = d->changes.deletes};
+    return cli_habit_check(&habit, caller);
+}
+
 static enum cli_exit push(void *context, struct cli_caller *caller) {
     struct push *p = context;
     if (!read_source(p) || !may_push(p))
         return CLI_EXIT_ERROR;
-    enum cli_exit end = push_compare(&p->delivery, caller);
+    enum cli_exit end = p->is_env_file ? CLI_EXIT_OK : check_habit(p, caller);
+    if (end == CLI_EXIT_OK)
+        end = push_compare(&p->delivery, caller);
     if (end == CLI_EXIT_OK)
         end = push_commit(&p->delivery, caller);
     if (end == CLI_EXIT_OK && p->stale_count > 0) {
@@ -90,7 +105,7 @@ static enum cli_exit push(void *context, struct cli_caller *caller) {
 
 enum cli_exit cli_run_push(const struct cli_invocation *invocation) {
     const struct bytes prefix = bytes_of_text(invocation->arguments[1]);
-    struct push p = {invocation->arguments[0],
+    struct push p = {invocation->arguments[0], invocation->arguments[1],
                      .is_env_file = push_is_env_file(invocation->arguments[0])};
     struct cli_changes *changes = &p.delivery.changes;
     enum cli_exit end = push_delivery_init(&p.delivery, "push", invocation->flags);

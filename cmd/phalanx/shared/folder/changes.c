@@ -42,8 +42,12 @@ static void add_write(struct cli_changes *c, struct cli_write write, struct byte
     c->writes[c->count++] = write;
 }
 
-static bool is_copy(const struct cli_folder_item *item, const struct kv_item *stored) {
-    return stored && stored->lease == item->lease && bytes_equal(stored->value, item->value);
+static void add_differing(struct cli_changes *c, struct bytes key) {
+    if (c->differing_count == c->differing_capacity)
+        c->differing =
+            arena_grow(&c->arena, c->differing, sizeof *c->differing, &c->differing_capacity);
+    CHECK(key.data != NULL && c->differing != NULL);
+    c->differing[c->differing_count++] = key;
 }
 
 /* `item` is the skipped one of the key's name, or NULL. An omitted item may also be a directory. */
@@ -77,6 +81,8 @@ static void delete_or_keep(struct cli_changes *c, const struct cli_folder_item *
         return;
     }
     c->kept_count++;
+    if (c->deletes && item == NULL && stored->lease != 0)
+        add_differing(c, arena_copy(&c->arena, stored->key));
     if (c->visit_kept != NULL)
         c->visit_kept(c->context, covering_item(c, item, stored), stored);
 }
@@ -86,7 +92,9 @@ static enum cli_exit compare_pair(void *context, const struct cli_folder_item *i
                                   const struct kv_item *stored) {
     struct cli_changes *c = context;
     bool has_value = item != NULL && !is_skipped(c, item);
-    if (has_value && (c->is_move || !is_copy(item, stored)))
+    if (item != NULL && !has_value && item->lease != 0 && !cli_folder_item_equals(item, stored))
+        add_differing(c, cli_place_key(&c->target, item->name, &c->arena));
+    if (has_value && (c->is_move || !cli_folder_item_equals(item, stored)))
         put(c, item, stored);
     else if (!has_value && stored != NULL)
         delete_or_keep(c, item, stored);
@@ -105,7 +113,7 @@ static void delete_source(struct cli_changes *c) {
 enum cli_exit cli_changes_find(struct cli_changes *c, struct cli_caller *caller, int64_t revision) {
     struct cli_comparison comparison = {c->source, &c->target, revision, compare_pair,
                                         .context = c};
-    c->count = c->kept_count = c->skipped_count = 0;
+    c->count = c->kept_count = c->skipped_count = c->differing_count = 0;
     for (size_t i = 0; i < c->source->count; i++)
         c->skipped_count += is_skipped(c, &c->source->items[i]);
     if (c->deletes && c->skipped_count == c->source->count)
@@ -132,7 +140,7 @@ static enum cli_exit verify_pair(void *context, const struct cli_folder_item *it
                                  const struct kv_item *stored) {
     struct verification *v = context;
     if (item != NULL && !is_skipped(v->changes, item))
-        v->is_equal &= is_copy(item, stored);
+        v->is_equal &= cli_folder_item_equals(item, stored);
     else if (stored != NULL)
         v->is_equal &= !must_delete(v->changes, item, stored);
     return CLI_EXIT_OK;

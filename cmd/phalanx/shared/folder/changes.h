@@ -34,6 +34,11 @@ struct cli_changes {
     size_t capacity;
     size_t skipped_count; /* items of the source */
     size_t kept_count;    /* keys of the target */
+    /* Keys of the target that will still differ from the source, because of a lease on either side.
+     * Without `deletes`, the keys that the source lacks do not count. */
+    struct bytes *differing;
+    size_t differing_count;
+    size_t differing_capacity;
     uint64_t cluster_id;
     int64_t revision; /* at which the target was read; after the commit, the last it created */
     int64_t first_revision; /* that the commit created; 0: none */

@@ -73,6 +73,24 @@ static struct kv_txn nest_all(struct request *request, size_t count, const struc
     return txn;
 }
 
+#define FENCE_PARTS_MAX (CLI_FENCES_MAX * CLI_PLACE_PARTS_MAX)
+
+struct fence_compares {
+    struct kv_compare compares[FENCE_PARTS_MAX];
+    size_t count;
+    /* What their spans borrow. */
+    struct cli_place parts[FENCE_PARTS_MAX];
+    uint8_t span_ends[FENCE_PARTS_MAX][KEY_BYTES_MAX];
+};
+
+static void add_fence(struct fence_compares *f, const struct cli_fence *fence) {
+    size_t end = f->count + cli_place_parts(fence->place, &f->parts[f->count]);
+    for (; f->count < end; f->count++)
+        f->compares[f->count] =
+            (struct kv_compare){cli_place_span(&f->parts[f->count], f->span_ends[f->count]),
+                                KV_COMPARE_MOD, KV_LESS, .number = fence->revision + 1};
+}
+
 enum cli_exit cli_commit_all(struct cli_commit *commit, struct cli_caller *caller,
                              const struct cli_fence *fences, size_t fence_count) {
     struct request *request = request_new(commit, false);
@@ -80,15 +98,12 @@ enum cli_exit cli_commit_all(struct cli_commit *commit, struct cli_caller *calle
     const struct kv_op refusal = {KV_OP_RANGE, .range = {.span.key = commit->writes->key,
                                                          .revision = INT64_MAX}};
     struct kv_txn txn = nest_all(request, commit->count, &refusal);
-    struct kv_compare unchanged[CLI_FENCES_MAX];
-    uint8_t span_ends[CLI_FENCES_MAX][KEY_BYTES_MAX];
+    struct fence_compares unchanged = {0};
     CHECK(fence_count <= CLI_FENCES_MAX);
     for (size_t i = 0; i < fence_count; i++)
-        unchanged[i] =
-            (struct kv_compare){cli_place_span(fences[i].place, span_ends[i]), KV_COMPARE_MOD,
-                                KV_LESS, .number = fences[i].revision + 1};
-    txn.compares = unchanged;
-    txn.compare_count = fence_count;
+        add_fence(&unchanged, &fences[i]);
+    txn.compares = unchanged.compares;
+    txn.compare_count = unchanged.count;
 
     commit->bytes = kv_txn_size(&txn);
     commit->is_too_large = commit->bytes > LARGE_REQUEST_BYTES_MAX;

@@ -5,6 +5,7 @@
 #include "phalanx/output/output.h"
 #include "phalanx/shared/context.h"
 #include "phalanx/shared/context_file.h"
+#include "phalanx/shared/folder/habit.h"
 #include "phalanx/shared/past/origin.h"
 
 #include <stdlib.h>
@@ -14,6 +15,7 @@ struct run {
     const struct cli_pair *pair;
     cli_body *body;
     void *context;
+    struct cli_survey a, b; /* what exists of the two names */
 };
 
 bool cli_source_is_live(const struct cli_flags *flags) {
@@ -28,13 +30,17 @@ struct cli_flags cli_source_flags(const struct cli_flags *flags) {
     return from;
 }
 
+/* A live A is read at a revision that is current for B too, so that `diff` can read B at it. */
 static enum cli_exit read_source(void *context, struct cli_caller *caller) {
-    const struct cli_pair *pair = ((const struct run *)context)->pair;
-    int64_t revision = 0;
-    enum cli_exit end = cli_revision_find(caller, pair->source->command, pair->flags, &revision);
-    if (end != CLI_EXIT_OK)
-        return end;
-    return cli_folder_find(pair->source, caller, bytes_of_text(pair->source_name), revision);
+    struct run *run = context;
+    const struct cli_pair *pair = run->pair;
+    run->a = (struct cli_survey){caller, pair->source->command,
+                                 .current_revision = run->b.current_revision};
+    enum cli_exit end = cli_revision_find(caller, run->a.command, pair->flags, &run->a.revision);
+    if (end == CLI_EXIT_OK)
+        end = cli_place_narrow(&pair->source->place, &run->a);
+    return end == CLI_EXIT_OK ? cli_folder_read(pair->source, caller, run->a.current_revision)
+                              : end;
 }
 
 /* A context replaces the credentials in the environment, so those of B are put back afterward. */
@@ -55,6 +61,8 @@ static enum cli_exit read_other_cluster(struct run *run) {
     return end;
 }
 
+/* ---- Giving A and B the same shape ----------------------------------------------------------- */
+
 static enum cli_exit set_target(const struct cli_pair *pair, struct bytes name, bool is_key) {
     if (cli_place_init(pair->target, name, is_key))
         return CLI_EXIT_OK;
@@ -62,42 +70,95 @@ static enum cli_exit set_target(const struct cli_pair *pair, struct bytes name, 
                      KEY_BYTES_MAX);
 }
 
-static enum cli_exit set_target_inside(const struct cli_pair *pair, struct cli_folder *folder) {
-    const char *slash = strrchr(pair->source_name, '/');
-    const struct bytes name = bytes_of_text(slash != NULL ? slash + 1 : pair->source_name);
-    return set_target(pair, cli_place_key(&folder->place, name, &folder->arena), true);
+static enum cli_exit refuse_both(const struct cli_pair *pair, const char *name) {
+    return CLI_USAGE("%s: nothing was changed: %s is a key and a folder, but the other argument is "
+                     "not. For only the folder, write %s/; for only the key, use `phalanx get` and "
+                     "`phalanx put`",
+                     pair->source->command, name, name);
 }
 
-/* B is of A's kind. So only a key or a missing A needs a look at B. */
-static enum cli_exit find_target(const struct cli_pair *pair, struct cli_caller *caller) {
-    const struct cli_folder *source = pair->source;
+/* A single key becomes B, or goes into B if that is a folder. */
+static enum cli_exit place_key(const struct run *run) {
+    const struct cli_pair *pair = run->pair;
     const struct bytes name = bytes_of_text(pair->target_name);
+    if (cli_place_is_both(pair->target))
+        return refuse_both(pair, pair->target_name);
+    if (!key_name_is_folder(name) && run->b.folder != CLI_PRESENT)
+        return set_target(pair, name, true);
+    const char *slash = strrchr(pair->source_name, '/');
+    const struct bytes last = bytes_of_text(slash != NULL ? slash + 1 : pair->source_name);
+    return set_target(pair, cli_place_key(pair->target, last, &pair->source->arena), true);
+}
+
+/* Makes both places stand for their key and their folder. */
+static enum cli_exit widen(const struct cli_pair *pair) {
+    struct cli_folder *source = pair->source;
+    const struct bytes name = bytes_of_text(pair->source_name);
+    for (size_t i = 0; source->place.len > name.len && i < source->count; i++) {
+        const struct bytes key =
+            cli_place_key(&source->place, source->items[i].name, &source->arena);
+        source->items[i].name = bytes_of(key.data + name.len, key.len - name.len);
+    }
+    enum cli_exit end = cli_place_of_name(&source->place, source->command, name, false);
+    if (end == CLI_EXIT_OK)
+        end = set_target(pair, bytes_of_text(pair->target_name), false); /* checks the length */
+    if (end != CLI_EXIT_OK)
+        return end;
+    return cli_place_of_name(pair->target, source->command, bytes_of_text(pair->target_name),
+                             false);
+}
+
+/* A part that only B has counts as well, because it is a difference. A final slash or a denial
+ * leaves a part of A unknown, and then B's part stays out of it too. */
+static enum cli_exit match_places(const struct run *run) {
+    const struct cli_pair *pair = run->pair;
+    const struct bytes target = bytes_of_text(pair->target_name);
     bool is_same_name = strcmp(pair->source_name, pair->target_name) == 0;
-    if (source->count > 0 && (!source->place.is_key || is_same_name))
-        return set_target(pair, name, source->place.is_key);
-    struct cli_folder found = {source->command, .is_probe = true};
-    enum cli_exit end = cli_folder_find(&found, caller, name, 0);
-    bool is_folder = name.data[name.len - 1] == '/' || (!found.place.is_key && found.count > 0);
-    if (end == CLI_EXIT_OK && source->count == 0)
-        *pair->target = found.place;
-    else if (end == CLI_EXIT_OK)
-        end = is_folder ? set_target_inside(pair, &found) : set_target(pair, name, true);
-    arena_close(&found.arena);
-    return end;
+    if (pair->flags->is_prefix)
+        return CLI_EXIT_OK;
+    if (pair->source->count > 0 && pair->source->place.is_key && !is_same_name)
+        return place_key(run);
+    bool has_key =
+        run->a.key == CLI_PRESENT || (run->a.key == CLI_ABSENT && run->b.key == CLI_PRESENT);
+    bool has_folder = run->a.folder == CLI_PRESENT ||
+                      (run->a.folder == CLI_ABSENT && run->b.folder == CLI_PRESENT);
+    if (has_key && key_name_is_folder(target))
+        return refuse_both(pair, pair->source_name);
+    if (has_key && has_folder)
+        return widen(pair);
+    if (has_key) /* A may be missing */
+        CHECK(cli_place_init(&pair->source->place, bytes_of_text(pair->source_name), true));
+    return set_target(pair, target, pair->source->place.is_key);
 }
 
 static enum cli_exit run_body(void *context, struct cli_caller *caller) {
-    const struct run *run = context;
-    enum cli_exit end = run->pair->flags->from_context ? CLI_EXIT_OK : read_source(context, caller);
+    struct run *run = context;
+    run->b = (struct cli_survey){caller, .command = run->pair->source->command};
+    enum cli_exit end = cli_place_narrow(run->pair->target, &run->b);
+    if (end == CLI_EXIT_OK && run->pair->flags->from_context == NULL)
+        end = read_source(run, caller);
     if (end == CLI_EXIT_OK)
-        end = find_target(run->pair, caller);
+        end = match_places(run);
     return end == CLI_EXIT_OK ? run->body(run->context, caller) : end;
 }
 
 enum cli_exit cli_pair_run(const struct cli_pair *pair, cli_body *body, void *context) {
-    struct run run = {pair, body, context};
+    const char *command = pair->source->command;
+    bool is_prefix = pair->flags->is_prefix;
+    struct run run = {pair, body, .context = context};
     if (pair->source_name[0] == '\0' || pair->target_name[0] == '\0')
-        return CLI_USAGE("%s: an argument is empty; name a key or a folder", pair->source->command);
-    enum cli_exit end = pair->flags->from_context ? read_other_cluster(&run) : CLI_EXIT_OK;
+        return CLI_USAGE("%s: an argument is empty; name a key or a folder", command);
+    enum cli_exit end = cli_place_of_name(&pair->source->place, command,
+                                          bytes_of_text(pair->source_name), is_prefix);
+    if (end == CLI_EXIT_OK)
+        end = cli_place_of_name(pair->target, command, bytes_of_text(pair->target_name), is_prefix);
+    if (end == CLI_EXIT_OK && pair->flags->from_context != NULL)
+        end = read_other_cluster(&run);
     return end == CLI_EXIT_OK ? cli_caller_run(pair->flags, run_body, &run) : end;
+}
+
+enum cli_exit cli_pair_check_habit(const struct cli_pair *pair, struct cli_caller *caller) {
+    const struct cli_habit habit = {pair->source_name, pair->target_name, pair->source,
+                                    .target = pair->target};
+    return pair->flags->is_prefix ? CLI_EXIT_OK : cli_habit_check(&habit, caller);
 }

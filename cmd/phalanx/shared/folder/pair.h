@@ -1,4 +1,5 @@
-/* Finds what the arguments A and B of `diff`, `cp` and `mv` stand for, and reads A. */
+/* Finds what the arguments A and B of `diff`, `cp` and `mv` stand for, and reads A. Both places
+ * get the same shape, so that a name means the same key in each. */
 #ifndef PHALANX_CLI_PAIR_H
 #define PHALANX_CLI_PAIR_H
 
@@ -16,6 +17,9 @@ struct cli_pair {
 
 /* Fills in the results, and then runs `body` with a caller for B's cluster. */
 enum cli_exit cli_pair_run(const struct cli_pair *pair, cli_body *body, void *context);
+
+/* For `body`: see habit.h. */
+enum cli_exit cli_pair_check_habit(const struct cli_pair *pair, struct cli_caller *caller);
 
 /* Whether A is read from the current state of B's cluster. */
 bool cli_source_is_live(const struct cli_flags *flags);

@@ -56,12 +56,14 @@ static bool add_variable(struct cli_variables *v, struct bytes key, struct bytes
     return true;
 }
 
-/* A single key is named by its last part. */
-static struct bytes name_of(const struct cli_folder *folder, const struct cli_folder_item *item) {
-    const char *slash = strrchr(folder->place.path, '/');
-    if (!folder->place.is_key)
+/* The key that an argument names is called by its last part. A key in a subfolder keeps a slash. */
+static struct bytes name_of(const struct cli_place *place, const struct cli_folder_item *item) {
+    const char *slash = strrchr(place->path, '/');
+    if (key_name_is_folder(cli_place_path(place)))
         return item->name;
-    return bytes_of_text(slash != NULL ? slash + 1 : folder->place.path);
+    if (item->name.len > 0)
+        return bytes_of(item->name.data + 1, item->name.len - 1);
+    return bytes_of_text(slash != NULL ? slash + 1 : place->path);
 }
 
 /* A key that is left out may be a misspelled variable, unless it is in a subfolder. */
@@ -70,7 +72,7 @@ enum cli_exit cli_variables_add(struct cli_variables *v, const struct cli_folder
     struct bytes example = {0};
     for (size_t i = 0; i < folder->count; i++) {
         const struct cli_folder_item *item = &folder->items[i];
-        const struct bytes name = name_of(folder, item);
+        const struct bytes name = name_of(&folder->place, item);
         const struct bytes key = cli_place_key(&folder->place, item->name, &v->arena);
         if (env_is_name(name) && !add_variable(v, key, name, cli_text_bare_line(item->value)))
             return CLI_EXIT_ERROR;
@@ -91,12 +93,19 @@ enum cli_exit cli_variables_add(struct cli_variables *v, const struct cli_folder
 }
 
 enum cli_exit cli_variables_read(struct cli_variables *v, struct cli_caller *caller) {
+    struct cli_survey survey = {caller, v->command, v->revision, .is_quick = true};
+    struct cli_place *places = arena_take_zeroed(&v->arena, v->name_count, sizeof *places);
     enum cli_exit end = CLI_EXIT_OK;
-    if (v->revision == 0)
-        end = cli_folder_newest_revision(caller, v->command, v->names, v->name_count, &v->revision);
+    CHECK(places != NULL);
+    for (size_t i = 0; end == CLI_EXIT_OK && i < v->name_count; i++) {
+        end = cli_place_of_name(&places[i], v->command, bytes_of_text(v->names[i]), false);
+        if (end == CLI_EXIT_OK)
+            end = cli_place_narrow(&places[i], &survey);
+    }
+    v->revision = survey.current_revision;
     for (size_t i = v->name_count; end == CLI_EXIT_OK && i > 0; i--) {
-        struct cli_folder folder = {.command = v->command};
-        end = cli_folder_find(&folder, caller, bytes_of_text(v->names[i - 1]), v->revision);
+        struct cli_folder folder = {v->command, .place = places[i - 1]};
+        end = cli_folder_read(&folder, caller, v->revision);
         if (end == CLI_EXIT_OK)
             end = cli_variables_add(v, &folder);
         arena_close(&folder.arena);

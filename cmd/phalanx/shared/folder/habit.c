@@ -1,0 +1,95 @@
+#include "phalanx/shared/folder/habit.h"
+
+#include "phalanx/output/output.h"
+
+#include <stdlib.h>
+
+struct evidence {
+    struct bytes subfolder;
+    const struct cli_place *target;
+    bool source_has_subfolder, target_has_subfolder;
+    bool target_has_folders, target_has_keys;
+    bool has_common_name;
+};
+
+static struct bytes last_name(const char *path) {
+    size_t end = strlen(path);
+    while (end > 0 && path[end - 1] == '/')
+        end--;
+    const char *slash = memrchr(path, '/', end);
+    const char *first = slash != NULL ? slash + 1 : path;
+    return bytes_of(first, end - (size_t)(first - path));
+}
+
+const char *cli_habit_subfolder(const char *source_name, const char *target_name) {
+    const struct bytes last = last_name(source_name);
+    const char *name = (const char *)last.data;
+    if (key_name_is_folder(bytes_of_text(source_name)) || strcmp(name, ".") == 0 ||
+        strcmp(name, "..") == 0 || bytes_equal(last, last_name(target_name)))
+        return NULL;
+    return name;
+}
+
+static void print_spelling(const char *meaning, const char *source, const char *target) {
+    (void)fprintf(stderr, "  %-22s", meaning);
+    cli_print_shell_word(stderr, bytes_of_text(source));
+    cli_print_shell_word(stderr, bytes_of_text(target));
+    (void)fputc('\n', stderr);
+}
+
+enum cli_exit cli_habit_refuse(const char *command, const char *source_name,
+                               const char *target_name) {
+    const char *subfolder = cli_habit_subfolder(source_name, target_name);
+    const char *slash = key_name_is_folder(bytes_of_text(target_name)) ? "" : "/";
+    char *inside = NULL, *content = NULL;
+    CHECK(asprintf(&inside, "%s%s%s", target_name, slash, subfolder) > 0);
+    CHECK(asprintf(&content, "%s/", source_name) > 0);
+    cli_error("%s: nothing was changed: the target could be %s%s itself, or %s/ as with Unix's cp. "
+              "Repeat the command with one of these spellings:",
+              command, target_name, slash, inside);
+    print_spelling("for the subfolder:", source_name, inside);
+    print_spelling("for the folder itself:", content, target_name);
+    free(inside);
+    free(content);
+    return CLI_EXIT_USAGE;
+}
+
+static enum cli_exit note(void *context, const struct cli_folder_item *item,
+                          const struct kv_item *stored) {
+    struct evidence *e = context;
+    struct bytes name = item ? item->name : cli_place_name(e->target, stored->key);
+    if (cli_place_is_both(e->target) && name.len > 0)
+        name = bytes_of(name.data + 1, name.len - 1); /* without the folder's slash */
+    bool is_in_subfolder = name.len > e->subfolder.len && key_name_selects(e->subfolder, name);
+    e->source_has_subfolder |= item && is_in_subfolder;
+    e->target_has_subfolder |= stored && is_in_subfolder;
+    e->target_has_folders |= stored && name.len > 0 && memchr(name.data, '/', name.len) != NULL;
+    e->target_has_keys |= stored != NULL;
+    e->has_common_name |= item && stored;
+    return CLI_EXIT_OK;
+}
+
+/* Pipelines push unrelated files into one folder, and rename all of them, so a directory needs
+ * stronger evidence. */
+static bool looks_like_parent(const struct cli_habit *h, const struct evidence *e) {
+    if (e->target_has_subfolder && !e->source_has_subfolder)
+        return true;
+    if (e->has_common_name || !e->target_has_keys)
+        return false;
+    if (h->is_directory)
+        return e->target_has_folders && h->deletes;
+    return e->target_has_folders || key_name_is_folder(bytes_of_text(h->target_name));
+}
+
+enum cli_exit cli_habit_check(const struct cli_habit *h, struct cli_caller *caller) {
+    const char *subfolder = cli_habit_subfolder(h->source_name, h->target_name);
+    if (subfolder == NULL || h->source->count == 0 || h->target->is_key)
+        return CLI_EXIT_OK;
+    struct evidence e = {bytes_of_text(subfolder), .target = h->target};
+    struct cli_comparison comparison = {h->source, h->target, .visit = note, .context = &e,
+                                        .is_keys_only = true};
+    enum cli_exit end = cli_folder_compare(&comparison, caller);
+    if (end != CLI_EXIT_OK || !looks_like_parent(h, &e))
+        return end;
+    return cli_habit_refuse(h->source->command, h->source_name, h->target_name);
+}

@@ -1,0 +1,29 @@
+/* `cp a/web b` makes the folder b equal to a/web. With Unix's cp and rsync, it makes b/web. So a
+ * command that takes two folders refuses a target that looks like the parent of the one meant. A
+ * final slash after the source asks for its content, as in rsync. */
+#ifndef PHALANX_CLI_HABIT_H
+#define PHALANX_CLI_HABIT_H
+
+#include "phalanx/shared/folder/folder.h"
+
+struct cli_habit {
+    const char *source_name, *target_name; /* as they were typed */
+    const struct cli_folder *source;
+    const struct cli_place *target;
+    bool is_directory; /* the source */
+    bool deletes;      /* the target's other keys */
+};
+
+/* Returns the name of the subfolder that Unix's cp would create in the target. NULL: none, or the
+ * target already ends with that name, as in a rollback. */
+const char *cli_habit_subfolder(const char *source_name, const char *target_name);
+
+/* Prints both spellings. Returns CLI_EXIT_USAGE. */
+enum cli_exit cli_habit_refuse(const char *command, const char *source_name,
+                               const char *target_name);
+
+/* Refuses if the target has that subfolder and the source has not, or if the target has only
+ * unrelated keys, like the parent of other folders. Also fails as cli_caller_etcd(). */
+enum cli_exit cli_habit_check(const struct cli_habit *habit, struct cli_caller *caller);
+
+#endif

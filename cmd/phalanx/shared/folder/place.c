@@ -1,0 +1,131 @@
+#include "phalanx/shared/folder/place.h"
+
+#include "phalanx/output/output.h"
+
+enum cli_exit cli_place_of_name(struct cli_place *place, const char *command, struct bytes name,
+                                bool is_prefix) {
+    if (!cli_place_init(place, name, true))
+        return CLI_USAGE("%s: a key or folder has at most %zu bytes", command, KEY_BYTES_MAX);
+    bool has_space_for_slash = name.len < KEY_BYTES_MAX;
+    place->is_prefix = is_prefix && !key_name_is_folder(name);
+    place->is_key = !is_prefix && !key_name_is_folder(name) && !has_space_for_slash;
+    return CLI_EXIT_OK;
+}
+
+bool cli_place_init(struct cli_place *place, struct bytes name, bool is_key) {
+    bool needs_slash = !is_key && !key_name_is_folder(name);
+    if (name.len + needs_slash > KEY_BYTES_MAX)
+        return false;
+    struct cli_place made = {.len = name.len, .is_key = is_key}; /* `name` may lie in `place` */
+    if (name.len > 0)
+        memcpy(made.path, name.data, name.len);
+    if (needs_slash)
+        made.path[made.len++] = '/';
+    *place = made;
+    return true;
+}
+
+bool cli_place_is_both(const struct cli_place *place) {
+    return !place->is_key && !place->is_prefix && !key_name_is_folder(cli_place_path(place));
+}
+
+size_t cli_place_parts(const struct cli_place *place,
+                       struct cli_place ret_parts[static CLI_PLACE_PARTS_MAX]) {
+    ret_parts[0] = *place;
+    if (!cli_place_is_both(place))
+        return 1;
+    ret_parts[0].is_key = true;
+    CHECK(cli_place_init(&ret_parts[1], cli_place_path(place), false));
+    return 2;
+}
+
+struct kv_span cli_place_span(const struct cli_place *part, uint8_t memory[static KEY_BYTES_MAX]) {
+    const struct bytes path = cli_place_path(part);
+    CHECK(!cli_place_is_both(part));
+    return part->is_key ? (struct kv_span){.key = path} : kv_prefix_span(path, memory);
+}
+
+bool cli_place_has(const struct cli_place *place, struct bytes key) {
+    const struct bytes path = cli_place_path(place);
+    if (place->is_key)
+        return bytes_equal(key, path);
+    return place->is_prefix ? has_prefix(key, path) : key_name_selects(path, key);
+}
+
+bool cli_place_contains(const struct cli_place *outer, const struct cli_place *inner) {
+    if (!cli_place_has(outer, cli_place_path(inner)))
+        return false;
+    if (outer->is_key)
+        return inner->is_key;
+    return outer->is_prefix || !inner->is_prefix || inner->len > outer->len;
+}
+
+struct bytes cli_place_key(const struct cli_place *place, struct bytes name, struct arena *arena) {
+    uint8_t *key = arena_take(arena, place->len + name.len + 1);
+    CHECK(key != NULL);
+    memcpy(key, place->path, place->len);
+    if (name.len > 0)
+        memcpy(key + place->len, name.data, name.len);
+    return bytes_of(key, place->len + name.len);
+}
+
+struct bytes cli_place_name(const struct cli_place *place, struct bytes key) {
+    CHECK(key.len >= place->len);
+    return bytes_of(key.data + place->len, key.len - place->len);
+}
+
+/* ---- What exists ----------------------------------------------------------------------------- */
+
+static enum cli_exit probe(const struct cli_place *part, struct cli_survey *s) {
+    uint8_t span_end[KEY_BYTES_MAX];
+    enum cli_presence *presence = part->is_key ? &s->key : &s->folder;
+    const struct kv_request request = {.operation = KV_RANGE,
+                                       .range = {.span = cli_place_span(part, span_end),
+                                                 .revision = s->revision,
+                                                 .limit = 1,
+                                                 .is_keys_only = true}};
+    struct kv_response response;
+    cli_caller_expect(s->caller, RPC_PERMISSION_DENIED);
+    enum cli_exit end = cli_caller_etcd(s->caller, s->command, &request, NULL, true, &response);
+    if (end != CLI_EXIT_OK) {
+        *presence = CLI_DENIED;
+        return cli_caller_code(s->caller) == RPC_PERMISSION_DENIED ? CLI_EXIT_OK : end;
+    }
+    *presence = response.result.item_count > 0 ? CLI_PRESENT : CLI_ABSENT;
+    if (s->revision == 0 && response.revision > s->current_revision)
+        s->current_revision = response.revision;
+    return CLI_EXIT_OK;
+}
+
+/* The revision of a missing key is current for all keys that begin with it. So a quick survey is
+ * current for the folder too. */
+enum cli_exit cli_place_narrow(struct cli_place *place, struct cli_survey *s) {
+    struct cli_place parts[CLI_PLACE_PARTS_MAX];
+    size_t count = cli_place_parts(place, parts);
+    s->key = s->folder = CLI_NOT_PROBED;
+    if (s->revision != 0)
+        s->current_revision = s->revision;
+    enum cli_exit end = probe(&parts[0], s);
+    if (end != CLI_EXIT_OK || count == 1)
+        return end;
+    if (!s->is_quick || s->key != CLI_ABSENT)
+        end = probe(&parts[1], s);
+    if (s->key == CLI_PRESENT && s->folder == CLI_PRESENT)
+        return end;
+    bool is_key = s->key == CLI_PRESENT || (s->key == CLI_ABSENT && s->folder == CLI_DENIED);
+    *place = parts[is_key ? 0 : 1];
+    return end;
+}
+
+/* ---- Reading --------------------------------------------------------------------------------- */
+
+struct cli_pager *cli_place_pager_init(struct cli_place_pager *memory, struct cli_caller *caller,
+                                       const char *command, const struct cli_place *place,
+                                       int64_t revision) {
+    size_t count = cli_place_parts(place, memory->parts);
+    const struct kv_span first = cli_place_span(&memory->parts[0], memory->span_end);
+    cli_pager_init(&memory->pager, caller, command, &first, revision);
+    if (count > 1) /* the span of the key has left `span_end` unused */
+        memory->pager.next_span = cli_place_span(&memory->parts[1], memory->span_end);
+    return &memory->pager;
+}
