@@ -14,6 +14,9 @@ uint64_t clock_ms(void);
 /* Microseconds on a monotonic clock, to measure how long something takes. */
 uint64_t clock_us(void);
 
+/* The CPU time of the calling thread. */
+uint64_t clock_thread_cpu_ns(void);
+
 /* Milliseconds since 1970, for display only. */
 uint64_t clock_unix_ms(void);
 
