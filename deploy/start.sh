@@ -59,7 +59,8 @@ take_from_fly() {
         export ADVERTISE_ADDR
     fi
     : "${START_STAY:=1}"
-    export NODE_ID NODE_REGION
+    : "${BUSY_POLL:=off}" # a shared machine has a CPU quota that no cgroup shows
+    export NODE_ID NODE_REGION BUSY_POLL
 }
 
 # The server selects BBR for distant peers, which Linux lets only root do by default. A machine of

@@ -1,3 +1,4 @@
+#include "os/busy_poll.h"
 #include "os/exit_status.h"
 #include "os/log_stderr.h"
 #include "os/process.h"
@@ -27,5 +28,7 @@ int main(int argc, char **argv) {
     log_configure(settings.log_level, settings.log_format);
     log_stderr_set_level(LOG_LEVEL_ERROR);
     settings_log(&settings);
+    if (settings.has_busy_poll)
+        busy_poll_enable();
     return server_run(&settings);
 }

@@ -1,5 +1,8 @@
 #include "os/process.h"
 
+#include "base/excess.h"
+#include "os/busy_poll.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -54,8 +57,14 @@ static uint64_t milliseconds(clockid_t clock) {
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+/* A poll is subtracted only when it ends, which must not make the result go back. */
 uint64_t process_cpu_ms(void) {
-    return milliseconds(CLOCK_PROCESS_CPUTIME_ID);
+    static _Atomic uint64_t highest_ms;
+    uint64_t used_ms = excess(milliseconds(CLOCK_PROCESS_CPUTIME_ID), busy_poll_cpu_us() / 1000);
+    uint64_t known_ms = atomic_load(&highest_ms);
+    while (used_ms > known_ms && !atomic_compare_exchange_weak(&highest_ms, &known_ms, used_ms))
+        continue;
+    return used_ms > known_ms ? used_ms : known_ms;
 }
 
 static uint64_t count_files(void) {
@@ -86,7 +95,8 @@ static uint64_t start_unix_ms(void) {
 }
 
 void process_read(struct process_use *ret_use) {
-    struct process_use use = {.cpu_ms = process_cpu_ms()};
+    struct process_use use = {.cpu_ms = process_cpu_ms(),
+                              .polling_cpu_ms = busy_poll_cpu_us() / 1000};
     struct rlimit files = {0};
     read_memory(&use.virtual_bytes, &use.memory_bytes);
     use.open_files = count_files();

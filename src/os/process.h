@@ -8,8 +8,9 @@
 struct process_use {
     uint64_t memory_bytes;  /* resident */
     uint64_t virtual_bytes; /* mapped */
-    uint64_t cpu_ms;        /* on all processors */
-    uint64_t open_files;    /* and other descriptors */
+    uint64_t cpu_ms;        /* as process_cpu_ms() */
+    uint64_t polling_cpu_ms;
+    uint64_t open_files; /* and other descriptors */
     uint64_t open_files_max;
     uint64_t start_unix_ms; /* when the process started */
 };
@@ -17,7 +18,7 @@ struct process_use {
 /* Resident memory only; takes microseconds. 0: it cannot be read. */
 uint64_t process_memory_bytes(void);
 
-/* Processor time since the start, on all processors. */
+/* CPU time since the start, on all cores, without that of polling (busy_poll.h). */
 uint64_t process_cpu_ms(void);
 
 /* Read all of it. Counting the open files takes longer the more there are. What cannot be read is
