@@ -85,7 +85,7 @@ def main():
     keys = number("BENCH_KEYS", 100000)
     parts = os.environ.get("BENCH_PARTS", "ratios etcd go-client cores bulk consensus throughput footprint cluster "
                                           "backup large neighbors grpc-io pipeline value-cost distant across-members "
-                                          "cli commands fleet cities").split()
+                                          "cli commands fleet cities write-cost").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -113,6 +113,8 @@ def main():
                           seconds=number("BENCH_SECONDS", 3.0))
         if "fleet" in parts:
             run_script(build, "fleet_cost.py")
+        if "write-cost" in parts:
+            run_script(build, "write_cost.py")
         if "cities" in parts:
             run_script(build, "cities.py")
         if "bulk" in parts:

@@ -6,7 +6,7 @@
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
 #   BENCH_LEASE_KEYS=1500000         of the lease that is revoked
 #   BENCH_PARTS="ratios etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors
-#                grpc-io pipeline value-cost distant across-members cli commands fleet cities kubernetes"
+#                grpc-io pipeline value-cost distant across-members cli commands fleet cities write-cost kubernetes"
 #                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
@@ -32,6 +32,8 @@
 #                Needs root and 20 minutes. Only when asked for
 #   fleet        five emulated regions: the leader's CPU time, the traffic and `push -wait` with 100 idle mirrors and
 #                50 services, relative to the previous release; needs root
+#   write-cost   one node: instructions of a put and of an imported key, relative to the previous release; needs
+#                valgrind
 #   cities       latency from five emulated cities, with gets beside etcd's; needs root
 #   kubernetes-table   one run of the main phases of the part kubernetes. Only when asked for
 #   consensus    the engine alone

@@ -32,7 +32,10 @@ def each_release(story, since=(1, 0)):
 def expect_views(server, path):
     client = server.client()
     for name, wanted in releases.recorded(path).items():
-        expect_equal(releases.VIEWS[name](client), wanted, f"the view `{name}` of {path}")
+        found = releases.VIEWS[name](client)
+        if name == "origins":  # before 3.1, a compacted value showed no origin, although that might still be stored
+            found = [old if old.startswith("0 ") else new for new, old in zip(found, wanted, strict=True)]
+        expect_equal(found, wanted, f"the view `{name}` of {path}")
 
 
 def expect_values(server, folder):

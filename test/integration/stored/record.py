@@ -24,6 +24,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 
 from support import expect, main, releases, test  # noqa: E402
 from support.backup import KEY, wait_until_archived  # noqa: E402
+from support.compaction import compact_all, fill_history  # noqa: E402
 from support.contents import call, revision_of  # noqa: E402
 from support.kills import killed_during_a_flush  # noqa: E402
 from support.scene import login  # noqa: E402
@@ -35,6 +36,7 @@ HAS_ETCD_API = VERSION >= (2, 0)
 HAS_LOCKS_AND_USERS = VERSION >= (2, 1)
 HAS_BACKUP = VERSION >= (2, 2)
 HAS_ORIGINS = VERSION >= (2, 3)
+HAS_MESSAGES = VERSION >= (3, 1)
 
 # Small files, and no flush before the shutdown.
 SETTINGS = {"LOG_RESERVE_MB": 8, "STATE_RESERVE_MB": 8, "STATE_OVERLAY_MB": 1, "STATE_FLUSH_MS": 600000}
@@ -56,9 +58,9 @@ def write_keys(client, folder):
     client.put(folder.encode() + b"/binary\xff", bytes(range(256)))
 
 
-def write_through_etcd_api(client, folder, lease):
+def write_through_etcd_api(client, folder, lease, compacted):
     for step in (
-            f"KV/Compact revision:{revision_of(client) // 2}",
+            f"KV/Compact revision:{(compacted + revision_of(client)) // 2}",
             f"Lease/LeaseGrant ID:{lease} TTL:{LEASE_TTL_S}",
             f"Lease/LeaseGrant ID:{lease + 1} TTL:{LEASE_TTL_S}",
             f'KV/Put key:"{folder}/leased" value:"kept" lease:{lease}',
@@ -84,10 +86,24 @@ def write_as_a_user(client):
     call(client, "Auth/AuthDisable", token=token)
 
 
-def write(server, folder, lease):
+def write_with_message(server, key):
+    run(CLI, "put", key, "1", "-m", f"why é\t{key}", "-addr", server.address)
+
+
+def write_lasting_origin(server):
+    """Returns the compacted revision."""
+    write_with_message(server, "lasting")
+    fill_history(server.client())
+    compact_all(server.client())
+    return revision_of(server.client())
+
+
+def write(server, folder, lease, compacted):
     write_keys(server.client(), folder)
     if HAS_ETCD_API:
-        write_through_etcd_api(server.client(), folder, lease)
+        write_through_etcd_api(server.client(), folder, lease, compacted)
+    if HAS_MESSAGES:
+        write_with_message(server, f"{folder}/explained")
 
 
 def save_views(server, path, *names):
@@ -100,13 +116,15 @@ def record_store(story, folder):
     server = story.server(folder / "directory", **SETTINGS, **backup).start()
     if HAS_BACKUP:
         wait_until_archived(server)
-    write(server, "flushed", lease=1)
+    compacted = write_lasting_origin(server) if HAS_MESSAGES else 0
+    write(server, "flushed", lease=1, compacted=compacted)
     if HAS_LOCKS_AND_USERS:
         write_as_a_user(server.client())  # in the first half, because a change of users causes a flush
     expect(server.terminate() == 0)
-    write(server.start(), "logged", lease=3)
+    write(server.start(), "logged", lease=3, compacted=compacted)
     server.client().put(**releases.LAST_PUT)
-    views = ["keys", "retry", *["history"] * HAS_LOCKS_AND_USERS, *["origins"] * HAS_ORIGINS]
+    views = ["keys", "retry", *["history"] * HAS_LOCKS_AND_USERS, *["origins"] * HAS_ORIGINS,
+             *["messages"] * HAS_MESSAGES]
     save_views(server, folder / "views.json", *views)
     export = "export" if HAS_ETCD_API else "scan"
     (folder / "export.txt").write_bytes(run(CLI, export, "-addr", server.address))

@@ -18,10 +18,18 @@ def keys(client):
             for item in client.scan_all()]
 
 
-def origins(client):
+def _origins(client):
     changes = [kv.KeyChange(key=item.key, revision=item.mod_revision) for item in client.scan_all()]
     found = client.call("phalanx.v1.KVService/GetOrigins", kv.GetOriginsRequest(changes=changes), kv.GetOriginsResponse)
-    return [f"{origin.time_ms} {origin.user.hex()} {origin.address} {origin.cause}" for origin in found.origins]
+    return found.origins
+
+
+def origins(client):
+    return [f"{origin.time_ms} {origin.user.hex()} {origin.address} {origin.cause}" for origin in _origins(client)]
+
+
+def messages(client):
+    return [origin.message.hex() for origin in _origins(client)]
 
 
 def retry(client):
@@ -29,7 +37,7 @@ def retry(client):
 
 
 # What a server shows of its store, as lines. A recording has the views that its release could serve.
-VIEWS = {"keys": keys, "history": contents, "origins": origins, "retry": retry}
+VIEWS = {"keys": keys, "history": contents, "origins": origins, "messages": messages, "retry": retry}
 
 
 def version_of(name):
