@@ -7,8 +7,8 @@
 //	./client watch app/
 //
 // The first command installs protoc's plugins, so Go's bin folder must be in PATH. PHALANX_ADDR lists
-// the nodes. PHALANX_TLS_CA, PHALANX_TLS_CERT and PHALANX_TLS_KEY name the files for mutual TLS.
-// With your own CA, set PHALANX_TLS_NAME to a name in every node's certificate.
+// the nodes. For mutual TLS, PHALANX_TLS_CA, PHALANX_TLS_CERT and PHALANX_TLS_KEY name files, or hold
+// PEM text as in an invitation. With your own CA, set PHALANX_TLS_NAME to a name in every node's certificate.
 package main
 
 import (
@@ -46,15 +46,26 @@ const (
 	writesPerID    = 256 // after an idle hour, the cluster refuses a higher sequence
 )
 
+// An invitation has the text on one line, and `docker run --env-file` keeps its quotes.
+func readPEM(variable string) ([]byte, error) {
+	value := os.Getenv(variable)
+	if !strings.Contains(value, "-----BEGIN") {
+		return os.ReadFile(value)
+	}
+	return []byte(strings.ReplaceAll(strings.Trim(value, `"`), `\n`, "\n")), nil
+}
+
 func transportCredentials() (credentials.TransportCredentials, error) {
 	if os.Getenv("PHALANX_TLS_CA") == "" {
 		return insecure.NewCredentials(), nil
 	}
-	ca, err := os.ReadFile(os.Getenv("PHALANX_TLS_CA"))
-	if err != nil {
+	ca, caErr := readPEM("PHALANX_TLS_CA")
+	cert, certErr := readPEM("PHALANX_TLS_CERT")
+	key, keyErr := readPEM("PHALANX_TLS_KEY")
+	if err := errors.Join(caErr, certErr, keyErr); err != nil {
 		return nil, err
 	}
-	own, err := tls.LoadX509KeyPair(os.Getenv("PHALANX_TLS_CERT"), os.Getenv("PHALANX_TLS_KEY"))
+	own, err := tls.X509KeyPair(cert, key)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@
 //   node client.js watch app/
 //
 // It loads proto/phalanx/v1/kv.proto from beside this file. PHALANX_ADDR lists the nodes.
-// PHALANX_TLS_CA, PHALANX_TLS_CERT and PHALANX_TLS_KEY name the files for mutual TLS.
+// For mutual TLS, PHALANX_TLS_CA, PHALANX_TLS_CERT and PHALANX_TLS_KEY name files, or hold PEM text as in an invitation.
 // With your own CA, set PHALANX_TLS_NAME to a name in every node's certificate.
 const { randomBytes } = require('node:crypto');
 const { readFileSync } = require('node:fs');
@@ -31,9 +31,13 @@ const { KVService } = grpc.loadPackageDefinition(loader.loadSync('phalanx/v1/kv.
   includeDirs: [`${__dirname}/proto`], longs: Number, defaults: true,
 })).phalanx.v1;
 
+// An invitation has the text on one line, and `docker run --env-file` keeps its quotes.
+const readPem = (value) => (value.includes('-----BEGIN')
+  ? Buffer.from(value.replaceAll('"', '').replaceAll('\\n', '\n')) : readFileSync(value));
+
 function connect(address) {
   if (!process.env.PHALANX_TLS_CA) return new KVService(address, grpc.credentials.createInsecure(), OPTIONS);
-  const files = ['CA', 'KEY', 'CERT'].map((name) => readFileSync(process.env[`PHALANX_TLS_${name}`]));
+  const files = ['CA', 'KEY', 'CERT'].map((name) => readPem(process.env[`PHALANX_TLS_${name}`]));
   const options = { ...OPTIONS, 'grpc.ssl_target_name_override': process.env.PHALANX_TLS_NAME || 'phalanx.internal' };
   return new KVService(address, grpc.credentials.createSsl(...files), options);
 }

@@ -4,9 +4,9 @@
     printf 'put app/color blue\\nincrement app/visits\\n' | python3 client.py
     python3 client.py watch app/
 
-It needs grpcio and protobuf. PHALANX_ADDR lists the nodes. PHALANX_TLS_CA, PHALANX_TLS_CERT and
-PHALANX_TLS_KEY name the files for mutual TLS. With your own CA, set PHALANX_TLS_NAME to a name in
-every node's certificate.
+It needs grpcio and protobuf. PHALANX_ADDR lists the nodes. For mutual TLS, PHALANX_TLS_CA,
+PHALANX_TLS_CERT and PHALANX_TLS_KEY name files, or hold PEM text as in an invitation. With your own
+CA, set PHALANX_TLS_NAME to a name in every node's certificate.
 """
 
 import itertools
@@ -55,6 +55,12 @@ def check_process() -> None:
     connected_pids.add(os.getpid())
 
 
+def read_pem(variable: str) -> bytes:
+    """An invitation has the text on one line, and `docker run --env-file` keeps its quotes."""
+    value = os.environ[variable]
+    return value.strip('"').replace("\\n", "\n").encode() if "-----BEGIN" in value else Path(value).read_bytes()
+
+
 def connect(address: str) -> grpc.Channel:
     """If the name stands for several nodes, picks one at random. gRPC would always take the first."""
     check_process()
@@ -66,7 +72,7 @@ def connect(address: str) -> grpc.Channel:
         pass  # the first call reports it as UNAVAILABLE
     if not os.environ.get("PHALANX_TLS_CA"):
         return grpc.insecure_channel(address, OPTIONS)
-    ca, key, cert = (Path(os.environ["PHALANX_TLS_" + name]).read_bytes() for name in ("CA", "KEY", "CERT"))
+    ca, key, cert = (read_pem("PHALANX_TLS_" + name) for name in ("CA", "KEY", "CERT"))
     return grpc.secure_channel(address, grpc.ssl_channel_credentials(ca, key, cert), OPTIONS)
 
 
