@@ -75,9 +75,9 @@ class Fleet:
         for host in hosts:
             host.run(f"ln -sf /srv/phalanx /srv/phalanx-server /usr/bin; {FINISH_BOOT}; {distribution}")
         self.first.run(START_CLUSTER)
-        users = "".join(text for _, _, text in GUIDE if "phalanx user add" in text)
+        users = "".join(text for _, _, text in GUIDE if "phalanx user add" in text or "phalanx invite ci" in text)
         self.first.run(AS_ROOT + users + self.printed("Roll out to nginx or HAProxy"))
-        self.first.run("cd certs\n" + self.printed("The pipeline"))
+        self.first.run(self.printed("The pipeline"))
         self.pipeline = self.adapted(next(text for _, name, text in GUIDE if name == "deploy.sh"))
         for host in self.hosts:
             self.install(host)
@@ -98,7 +98,7 @@ class Fleet:
             if path.startswith("/"):
                 content = self.adapted(text).replace("STAGE=main", f"STAGE={stage}") if language == "ini" else text
                 host.run(f"install -D -m 644 /dev/stdin {self.adapted(path)}", content)
-        host.run("cd certs\n" + self.printed("systemd units"))
+        host.run(self.printed("systemd units"))
 
     def commit(self, color, **changes):
         name, site = SITES[self.service]
