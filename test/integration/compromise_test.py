@@ -12,25 +12,40 @@ from support.pages import FENCE
 from support.story import CLI, ROOT, wait_until
 
 
-def printed_steps():
-    section = (ROOT / "docs/secure.md").read_text().split("\n## After a compromise\n")[1].split("\n## ")[0]
+def printed_steps(heading):
+    section = (ROOT / "docs/secure.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
     return [text for _, _, text in FENCE.findall(section)]
+
+
+def run_on_host(etc, step, **variables):
+    """The folder `etc` stands for /etc. The CLI would read phalanx.env by itself."""
+    script = "groupadd() { :; }; systemctl() { :; }; set -a; . /etc/phalanx/phalanx.env; set +a\n" + step
+    script = script.replace("/etc/", f"{etc}/").replace("phalanx-keys", str(os.getgid()))
+    environment = {"PATH": f"{os.path.dirname(CLI)}:{os.environ['PATH']}", "HOME": str(etc), **variables}
+    done = subprocess.run(["bash", "-ec", script], cwd=etc, env=environment, input="new\n", capture_output=True,
+                          text=True, check=False)
+    expect(done.returncode == 0, step, done)
+    return done.stdout
+
+
+def make_jwt_key(folder):
+    subprocess.run(["openssl", "genpkey", "-algorithm", "ed25519", "-out", folder / "jwt.pem"], check=True)
 
 
 @test
 def the_printed_steps_lock_out_a_member_and_its_secrets(story):
-    home, stolen = story.directory / "operator", story.directory / "stolen"
-    home.mkdir()
-    for name, key in (("cluster.key", OLD), ("backup.key", NEW)):
-        (home / name).touch(0o600)
-        (home / name).write_text(key + "\n")
-    subprocess.run(["openssl", "genpkey", "-algorithm", "ed25519", "-out", home / "jwt.pem"], check=True)
+    etc, stolen = story.directory / "etc", story.directory / "stolen"
+    home = etc / "phalanx"
+    home.mkdir(parents=True)
+    (home / "phalanx.env").write_text(f"CLUSTER_KEY={OLD}\nBACKUP_KEY={NEW}\n")
+    run_on_host(etc, *printed_steps("Keep the keys in files"))
+    make_jwt_key(home)
     shutil.copytree(home, stolen)
     url = (story.directory / "backup").as_uri()
 
     def files_in(folder):
-        return {"CLUSTER_KEY_FILE": folder / "cluster.key", "BACKUP_KEY_FILE": folder / "backup.key",
-                "JWT_KEY": folder / "jwt.pem"}
+        settings = (line.split("=") for line in (home / "phalanx.env").read_text().splitlines())
+        return {name: folder / os.path.basename(path) for name, path in settings} | {"JWT_KEY": folder / "jwt.pem"}
     nodes = Nodes(story, 3, BACKUP_URL=url, BCRYPT_COST=4, AUTOPILOT_JOIN="on", **files_in(home))
     nodes[2].settings.update(NODE_ID="node-3", **files_in(stolen))
     *kept, lost = nodes.start()
@@ -40,23 +55,18 @@ def the_printed_steps_lock_out_a_member_and_its_secrets(story):
         expect(done.status == 0, step, done)
     token = story.cli("login", "ann", "-addr", kept[0].address, stdin=b"old\n", PHALANX_CLUSTER_KEY=OLD).out.strip()
 
-    environment = {"PATH": f"{os.path.dirname(CLI)}:{os.environ['PATH']}", "HOME": str(home),
-                   "PHALANX_ADDR": ",".join(node.address for node in kept)}
-    replace_key, remove_member, replace_secrets, change_logins = printed_steps()
+    addresses = ",".join(node.address for node in kept)
+    replace_key, remove_member, replace_secrets, change_logins = printed_steps("After a compromise")
 
     def run(step):
-        exports = replace_key[replace_key.index("export "):]
-        done = subprocess.run(["bash", "-ec", step if step is replace_key else exports + step], cwd=home,
-                              env=environment, input="new\n", capture_output=True, text=True, check=False)
-        expect(done.returncode == 0, step, done)
-        return done.stdout
+        return run_on_host(etc, step, PHALANX_ADDR=addresses)
 
     def losses(node):
         return len(re.findall("peer lost.* peer=node-3", node.log()))
 
     before = {node: losses(node) for node in kept}
     run(replace_key)
-    key = (home / "cluster.key").read_text().strip()
+    key = (home / "CLUSTER_KEY").read_text().strip()
     for node in kept:
         node.wait_for_log("key files reloaded")
     wait_until(lambda: all(losses(node) > before[node] for node in kept), 30, "that node-3 is cut off")
@@ -64,11 +74,12 @@ def the_printed_steps_lock_out_a_member_and_its_secrets(story):
     expect("node-3" not in run(remove_member).splitlines()[-1])
     joiner = keyed.launch(nodes.another("joiner", **files_in(stolen)))
     run(replace_secrets)
+    make_jwt_key(home)
     nodes.roll(kept)
     run(change_logins)
 
     def as_root(*words, **more):
-        return story.cli(*words, "-addr", environment["PHALANX_ADDR"], "-timeout", "60s",
+        return story.cli(*words, "-addr", addresses, "-timeout", "60s",
                          PHALANX_CLUSTER_KEY=key, **more)
     expect(as_root("put", "secret", "later").status == 0 and as_root("backup", "now").status == 0)
     members = as_root("members").out
@@ -78,9 +89,9 @@ def the_printed_steps_lock_out_a_member_and_its_secrets(story):
     expect(as_root("get", "secret", PHALANX_TOKEN=token).status == 1)
     expect(as_root("get", "secret", "-user", "ann:old").status == 1)
     expect(as_root("get", "secret", "-user", "ann:new").out == "later")
-    wait_until(lambda: story.cli("backup", "verify", url, BACKUP_KEY_FILE=home / "backup.key").status == 0, 30,
+    wait_until(lambda: story.cli("backup", "verify", url, BACKUP_KEY_FILE=home / "BACKUP_KEY").status == 0, 30,
                "a backup that the operator can read")
-    expect("wrong key" in story.cli("backup", "verify", url, BACKUP_KEY_FILE=stolen / "backup.key").err)
+    expect("wrong key" in story.cli("backup", "verify", url, BACKUP_KEY_FILE=stolen / "BACKUP_KEY").err)
 
 
 main()
