@@ -54,10 +54,11 @@ static void answer_histories(struct replica *r) {
 
 /* ---- Answers of the leader ----------------------------------------------------------------- */
 
+/* A node that is sending its clients away does not keep them waiting for its disk. */
 static bool is_caught_up(struct replica *r, const struct replica_catch_up *catch_up) {
     bool is_applied = kv_machine_meta(r->machine)->applied_index >= catch_up->index;
     return (is_applied && !replica__awaits_freeing(r, catch_up->physical_revision)) ||
-           r->is_stopping || r->is_removed || PLANTED(answer_before_applied) ||
+           replica__is_leaving(r) || r->is_removed || PLANTED(answer_before_applied) ||
            catch_up->cluster_id != r->config.identity.cluster_id;
 }
 

@@ -213,6 +213,22 @@ static void a_follower_stops_though_entries_keep_coming(void **state) {
     world_free(w);
 }
 
+static void clients_that_are_sent_away_do_not_wait_for_its_disk(void **state) {
+    (void)state;
+    struct world *w = given_a_follower();
+    struct world_catch_up put;
+    world_receive_entries(w, 5, 1, 6);
+    world_catch_up(w, &put, 6, 3);
+    world_run(w);
+    assert_false(put.is_back);
+    assert_false(replica_hand_over(w->replica));
+    const struct world_client *get = world_get(w, "k");
+    world_run(w);
+    assert_true(put.is_back);
+    assert_int_equal(get->forwarded_to, 8);
+    world_free(w);
+}
+
 static void passes_nothing_on_any_more(void **state) {
     (void)state;
     struct world *w = given_a_follower();
@@ -271,6 +287,7 @@ int main(void) {
         cmocka_unit_test(serves_requests_while_it_hands_over_ahead_of_the_stop),
         cmocka_unit_test(a_follower_flushes_at_once),
         cmocka_unit_test(a_follower_stops_though_entries_keep_coming),
+        cmocka_unit_test(clients_that_are_sent_away_do_not_wait_for_its_disk),
         cmocka_unit_test(passes_nothing_on_any_more),
         cmocka_unit_test(refuses_what_comes_back_from_the_leader),
         cmocka_unit_test(gives_streams_back_though_the_flush_never_ends),
