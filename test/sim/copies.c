@@ -27,9 +27,11 @@ static void take(struct sim_copy *copy, const struct sim_node *node, uint64_t no
     sim_party_start(&copy->party, disk, &copy->members, node->election_ms);
 }
 
+/* A node that is down has forgotten what it was shown. */
 static bool has_seen_more(const struct sim_node *node, size_t number) {
     const struct handshake_self *copy = &node->sim->copies[number].party.self;
-    return node->shown[number].id == copy->id && node->shown[number].held_index > copy->last_index;
+    return node->replica && node->shown[number].id == copy->id &&
+           node->shown[number].held_index > copy->last_index;
 }
 
 static void collect_evidence(struct sim *sim, size_t number) {
