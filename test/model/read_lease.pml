@@ -4,7 +4,8 @@
  * events within the bounds below. Then it switches off one rule at a time (-DOFF=number), and spin
  * must find a stale read.
  *
- *   1  Who has heard a heartbeat votes for nobody for twice the length of the leader's own lease.
+ *   1  Who has heard a heartbeat votes for nobody for twice the length of the leader's own lease,
+ *      unless that heartbeat needs no lease.
  *   2  Neither does a node that has just started.
  *   3  Neither does a former leader, before all read leases that it granted are over.
  *   4  The leader counts its own lease from its heartbeat, not from the answer.
@@ -22,6 +23,8 @@
  *  16  A read lease is of no use under another configuration than that in which it was granted.
  *  17  With a new configuration the leader's own lease begins anew.
  *  18  The leader waits for the lease of a former member like for any other.
+ *  19  The leader's lease does not rest on a heartbeat that needs none.
+ *  20  Such a heartbeat does not end the silence that was promised for an earlier one.
  *
  * Where the model is simpler than the engine, it allows more. So what is safe here is safe there:
  *
@@ -30,6 +33,8 @@
  *   something lasts as long as by the slowest clock, what forbids something as short as by the fastest.
  * - No event ever has to happen, so a message may take any time, or be lost. A message and its answer
  *   are one event where the time between them could only forbid something.
+ * - Read rules come and go at any time, so each heartbeat may or may not need a lease. A member of 3.0
+ *   takes them all to need one. Each follower may have lost its leader, so only its promise keeps it silent.
  * - A node learns of a newer term from any node at any time. There are no pre-votes.
  * - A leader's request to take over is on its way until its term ends, and to every voter.
  *
@@ -248,6 +253,12 @@ proctype link(byte from, to) {
             has_answer[from] = !RULE(4)
         :: else
         fi }
+
+    :: d_step { FOLLOWS(to, from) && IS_VOTER(to) ->
+        printf("%d answers a heartbeat of %d that needs no lease\n", to, from);
+        follow(to);
+        sticky[to] = (RULE(20) -> sticky[to] : 0);
+        lease[from] = (!RULE(19) && IS_QUORUM((BIT(to) | BIT(from)), log[from]) -> LEASE : lease[from]) }
 
     /* The next entry that the receiver lacks, or has otherwise. */
     :: d_step { FOLLOWS(to, from) && log[to] != log[from] &&
