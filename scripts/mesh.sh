@@ -12,6 +12,7 @@
 #   scripts/mesh.sh heal [A [B]]        it passes again
 #   scripts/mesh.sh link A B RTT JITTER LOSS REORDER     milliseconds and per cent
 #   scripts/mesh.sh rate A B MBIT       limit each direction to MBIT Mbit/s; 0: unlimited
+#   scripts/mesh.sh mtu A B BYTES       drop larger packets silently; 0: unlimited
 #   scripts/mesh.sh kill|stop|start|wipe A...            SIGKILL, SIGTERM, start, lose the data
 #   scripts/mesh.sh pause|resume A...                    as if the machine slept
 #   scripts/mesh.sh exec A COMMAND...   run it in a region, or in `ops`
@@ -332,7 +333,7 @@ case ${1:-} in
     show) tell show ;;
     cut | hole) tell "$1" "${2:?which place?}" "${3:-all}" ;;
     heal) tell heal "${2:-all}" "${3:-all}" ;;
-    link | rate) tell "$@" ;;
+    link | rate | mtu) tell "$@" ;;
     kill | stop | start | wipe | pause | resume) each_node "$@" ;;
     exec) in_place "${2:?where?}" "${@:3}" ;;
     *) sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p}' "${BASH_SOURCE[0]}" >&2; exit 2 ;;

@@ -43,24 +43,26 @@ def seconds_of(call: Callable[[], object]) -> float:
 
 
 class Regions:
-    """`tcp` is the emulator's MESH_TCP. With a short log, a new member needs a snapshot."""
+    """`tcp` is the emulator's MESH_TCP. With a short log, a new member needs a snapshot. `regional` has
+    further settings by region."""
 
-    def __init__(self, story: Story, is_etcd: bool, tcp: str, has_short_log: bool) -> None:
+    def __init__(self, story: Story, is_etcd: bool, tcp: str = "cubic", has_short_log: bool = False,
+                 regional: dict[str, dict[str, object]] | None = None) -> None:
         self.story = story
         self.is_etcd = is_etcd
         self.key = "" if is_etcd else KEY
         if is_etcd:
             require("etcd")
             short = {"ETCD_SNAPSHOT_COUNT": 20, "ETCD_SNAPSHOT_CATCHUP_ENTRIES": 20}
-            regional = {region: etcd_settings(story, region) for region in ADDRESSES}
+            settings = {region: etcd_settings(story, region) for region in ADDRESSES}
         else:
             short = {"LOG_KEEP_MB": 16}
-            regional = {region: {"CLUSTER_KEY": KEY, "MEMORY_MB": 512} for region in ADDRESSES}
-        for settings in regional.values():
-            settings.update(short if has_short_log else {})
-        self.mesh = Mesh(story, regional, MESH_TCP=tcp)
-        tls = () if is_etcd else (self._credentials(), "localhost")
-        self.clients = {region: Client(self.mesh[machine(region)].address, *tls) for region in ADDRESSES}
+            settings = {region: {"CLUSTER_KEY": KEY, "MEMORY_MB": 512} for region in ADDRESSES}
+        for region, own in settings.items():
+            own.update(short if has_short_log else {}, **(regional or {}).get(region, {}))
+        self.mesh = Mesh(story, settings, MESH_TCP=tcp)
+        self.tls = () if is_etcd else (self._credentials(), "localhost")
+        self.clients = {region: Client(self.mesh[machine(region)].address, *self.tls) for region in ADDRESSES}
         wait_until(self.all_serve, 120, "that all regions serve")
         self.lead_from_london()
 

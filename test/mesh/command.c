@@ -5,10 +5,11 @@
 
 #define WORDS_MAX 7
 
-/* Milliseconds, per cent, and Mbit/s. */
+/* Milliseconds, per cent, Mbit/s, and bytes. */
 #define DELAY_MAX 60000.0
 #define PERCENT_MAX 100.0
 #define RATE_MAX 100000.0
+#define MTU_MAX 65535.0
 
 struct words {
     char *word[WORDS_MAX];
@@ -72,6 +73,10 @@ static void set_quality(struct mesh_way *way, const struct mesh_way *like) {
 
 static void set_rate(struct mesh_way *way, const struct mesh_way *like) {
     way->rate_kbit = like->rate_kbit;
+}
+
+static void set_mtu(struct mesh_way *way, const struct mesh_way *like) {
+    way->mtu_bytes = like->mtu_bytes;
 }
 
 static void set_cut(struct mesh_way *way, const struct mesh_way *like) {
@@ -165,6 +170,11 @@ bool mesh_command_run(struct mesh_network *network, char *line, struct text_writ
         if (words.count != 4 || !read_number(words.word[3], RATE_MAX, 1000, &like.rate_kbit))
             return refuse(answer, "wants two places and Mbit/s: ", name);
         return run_ways(network, &words, true, set_rate, &like, answer);
+    }
+    if (strcmp(name, "mtu") == 0) {
+        if (words.count != 4 || !read_number(words.word[3], MTU_MAX, 1, &like.mtu_bytes))
+            return refuse(answer, "wants two places and bytes: ", name);
+        return run_ways(network, &words, true, set_mtu, &like, answer);
     }
     like.is_cut = strcmp(name, "heal") != 0;
     bool is_hole = strcmp(name, "hole") == 0;

@@ -3,6 +3,7 @@
  *     link A B RTT JITTER LOSS REORDER   both ways take half of RTT; milliseconds, and per cent
  *     way A B DELAY JITTER LOSS REORDER  one way
  *     rate A B MBIT                      limits each direction to MBIT Mbit/s; 0: unlimited
+ *     mtu A B BYTES                      drops larger packets silently; 0: unlimited
  *     cut A B                            nothing passes between them
  *     hole A B                           nothing passes from A to B
  *     heal A B                           it passes again, both ways

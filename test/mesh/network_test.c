@@ -96,6 +96,18 @@ static void a_bandwidth_limit_spaces_packets_and_drops_the_excess(void **state) 
     world_free(world);
 }
 
+static void packets_beyond_the_mtu_are_dropped(void **state) {
+    (void)state;
+    struct world *world = world_new();
+    assert_false(obeys(world, "mtu jnb lhr"));
+    assert_true(obeys(world, "mtu jnb lhr 47"));
+    leave(world, 0, 0x11, 1, 0);
+    assert_true(obeys(world, "mtu jnb lhr 48"));
+    leave(world, 0, 0x11, 2, 0);
+    assert_int_equal(take(world, 0, 1), 2);
+    world_free(world);
+}
+
 static void jitter_keeps_the_order_and_its_bounds(void **state) {
     (void)state;
     struct world *world = world_new();
@@ -241,6 +253,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_packet_takes_half_of_the_round_trip),
         cmocka_unit_test(a_bandwidth_limit_spaces_packets_and_drops_the_excess),
+        cmocka_unit_test(packets_beyond_the_mtu_are_dropped),
         cmocka_unit_test(jitter_keeps_the_order_and_its_bounds),
         cmocka_unit_test(reordered_packets_are_overtaken_and_none_is_lost),
         cmocka_unit_test(loss_is_about_what_was_asked_for),

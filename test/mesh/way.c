@@ -6,8 +6,9 @@
 /* A link with limited bandwidth drops packets that would wait longer than this. */
 #define QUEUE_US_MAX 100000
 
-static bool is_lost(const struct mesh_way *way, struct sim_random *random) {
-    return way->is_cut || sim_random_ppm(random, way->loss_ppm);
+static bool is_lost(const struct mesh_way *way, struct sim_random *random, size_t bytes) {
+    bool is_too_large = way->mtu_bytes != 0 && bytes > way->mtu_bytes;
+    return way->is_cut || is_too_large || sim_random_ppm(random, way->loss_ppm);
 }
 
 static uint64_t leaves_at_us(struct mesh_way *way, size_t bytes, uint64_t now_us) {
@@ -21,7 +22,7 @@ static uint64_t leaves_at_us(struct mesh_way *way, size_t bytes, uint64_t now_us
 
 bool mesh_way_admit(struct mesh_way *way, struct sim_random *random, size_t bytes, uint64_t now_us,
                     uint64_t *ret_due_us) {
-    if (is_lost(way, random) || way->idle_at_ns / 1000 > now_us + QUEUE_US_MAX) {
+    if (is_lost(way, random, bytes) || way->idle_at_ns / 1000 > now_us + QUEUE_US_MAX) {
         way->lost++;
         return false;
     }

@@ -15,11 +15,12 @@ struct mesh_way {
     uint64_t loss_ppm;    /* packets in a million that never arrive */
     uint64_t reorder_ppm; /* packets in a million that later ones overtake */
     uint64_t rate_kbit;   /* the bandwidth in kbit/s; 0: unlimited */
+    uint64_t mtu_bytes;   /* larger packets vanish, and nobody is told; 0: unlimited */
     bool is_cut;
     uint64_t idle_at_ns;  /* when the last queued packet will have left */
     uint64_t last_due_us; /* of those in order */
     uint64_t passed;      /* packets */
-    uint64_t lost;        /* packets, by chance, by the cut and from a full queue */
+    uint64_t lost;        /* packets, for whatever reason */
 };
 
 /* When a packet that enters now comes out. Packets stay in order, whatever their jitter, except
