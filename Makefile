@@ -380,12 +380,6 @@ dependants: programs ## run Milvus, Dynamo, tooz, Patroni and Kubernetes' API se
 	scripts/setup.sh test
 	test/foreign/dependants/run.sh $(DEPENDANTS)
 
-patroni: ## short for make dependants DEPENDANTS=patroni
-	$(MAKE) dependants DEPENDANTS=$@
-
-kubernetes: ## short for make dependants DEPENDANTS=kubernetes
-	$(MAKE) dependants DEPENDANTS=$@
-
 ##@ Deployments
 
 containers: programs ## run the image: both builders, docker run, Compose, deploy/fly.sh; needs root; STAGES= selects
@@ -450,11 +444,8 @@ bench-convert: programs ## convert 2 GiB of etcd's data, compared with a new mem
 
 ##@ Release
 
-verify: ## the long checks before a release; CHECKS= takes names of rows, remaining, summary or list
+verify: ## the checks that a release still needs; CHECKS= takes names of rows, oldest, all, summary or list
 	@scripts/verify.sh $(CHECKS)
-
-verify-all: ## the same, then their full forms and all other long checks
-	@scripts/verify.sh all
 
 dist-test: build dist ## test the archive and its package in empty and bare Debian roots, then run the integration tests on them; TESTS= selects
 	scripts/setup.sh suite

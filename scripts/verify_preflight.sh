@@ -8,8 +8,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 rows=$(printf '%s\n' "$@")
 unprivileged_rows='sim|fuzz|asan|stress|plants|model'
-docker_rows='containers.*|kubelet.*|release-gate'
-history_rows='upgrade|mesh.*|systemd'
+docker_rows='containers|kubelet|release-gate'
+history_rows='upgrade|mesh|systemd'
 status=0
 
 report() { # problem...

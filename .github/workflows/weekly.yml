@@ -20,7 +20,7 @@ jobs:
           persist-credentials: false
       - id: table
         shell: bash # with pipefail
-        run: make verify CHECKS='list weekly' | jq -Rnr '"names=\([inputs | split(" ")[0]])"' >>"$GITHUB_OUTPUT"
+        run: make verify CHECKS=list | jq -Rnr '"names=\([inputs | split(" ")[0]])"' >>"$GITHUB_OUTPUT"
 
   verify:
     needs: rows
@@ -36,7 +36,7 @@ jobs:
           persist-credentials: false
           fetch-depth: 0 # a check may build the previous release
       # The checks mount file systems, and create network namespaces and cgroups.
-      - run: make in-container GOALS='verify CHECKS=${{ matrix.check }}' DOCKER_OPTIONS='--privileged --cgroupns=host'
+      - run: make in-container GOALS='verify CHECKS=${{ matrix.check }} FULL=1' DOCKER_OPTIONS='--privileged --cgroupns=host'
       - if: always()
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:

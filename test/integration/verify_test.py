@@ -9,14 +9,16 @@ import subprocess
 from support import expect, main, test
 from support.story import ROOT, require
 
-# Every other target needs a row in scripts/verify.sh, unless a workflow or .ci/run calls it.
+# Every other target needs a row in scripts/verify_rows.txt, unless a workflow or .ci/run calls it.
 NOT_CHECKS = {"run", "run-native", "cluster", "help", "help-all", "setup", "configure", "programs", "build", "planted",
               "install", "package", "archive", "dist", "clean", "format", "board", "alerts", "metrics-page",
-              "release-programs", "heap-sweep", "flakes"}
-PARTS_OF_TIERS = {"test-native", "test-all-native", "integration", "verify-all"}
+              "release-programs", "heap-sweep", "flakes", "bench", "bench-dist", "bench-page", "bench-wan",
+              "bench-convert"}
+PARTS_OF_OTHERS = {"test-native", "test-all-native", "integration", "soak-steady"}
+ALWAYS = ["ci", "sim", "upgrade", "release-gate"]
 
-REAL_TOOLS = ["awk", "bash", "cat", "cp", "cut", "dirname", "echo", "git", "grep", "mkdir", "sed", "sh", "sha256sum",
-              "sort", "stat", "touch", "xargs"]
+REAL_TOOLS = ["awk", "bash", "cat", "cp", "cut", "dirname", "echo", "git", "grep", "mkdir", "sed", "sh",
+              "sort", "touch", "xargs"]
 READY_MACHINE = {"id": "echo 0", "unshare": "", "micromamba": "", "dockerd": "", "docker": "exit 1",
                  "df": f"echo; echo disk 0 0 {20 << 20}"}
 
@@ -26,12 +28,17 @@ def verify(*words, root=ROOT, **environment):
                           text=True, check=False)
 
 
-def rows(*selections):
-    """The schedule and the make target of each row, by its name."""
-    lines = [line.split() for line in verify("list", *selections).stdout.splitlines()]
-    found = {name: (schedule, target) for name, schedule, _, target, *_ in lines}
-    expect(found and len(found) == len(lines), "the rows need different names:", lines)
-    return found
+def rows():
+    """The command of each row, by its name."""
+    lines = [line.split(maxsplit=1) for line in verify("list").stdout.splitlines()]
+    expect(lines and len(dict(lines)) == len(lines), "the rows need different names:", lines)
+    return dict(lines)
+
+
+def targets_of(command):
+    """The make targets of a row's short and long form."""
+    return {subprocess.check_output(["bash", "-c", f"make() {{ printf %s $1; }}; short={short}; {command}"], text=True)
+            for short in ("1", "") if command.startswith("make ")}
 
 
 def goals_of_workflows():
@@ -43,12 +50,18 @@ def goals_of_workflows():
 @test
 def every_checking_target_runs_somewhere(_):
     targets = set(re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
-    schedules, in_rows = map(set, zip(*rows().values(), strict=True))
-    expect(schedules == {"release", "weekly"}, schedules)
-    listed = in_rows | NOT_CHECKS | PARTS_OF_TIERS
+    listed = NOT_CHECKS.union(PARTS_OF_OTHERS, *map(targets_of, rows().values()))
     expect(listed <= targets, "the Makefile has no target", *listed - targets)
     missing = targets - listed - goals_of_workflows()
-    expect(not missing, "add a row to scripts/verify.sh for:", *missing)
+    expect(not missing, "add a row to scripts/verify_rows.txt for:", *missing)
+
+
+@test
+def every_path_of_a_row_exists(_):
+    lines = (ROOT / "scripts/verify_rows.txt").read_text().splitlines()
+    paths = {path for line in lines if line.startswith(" ") for path in line.split()} - {"code", "."}
+    missing = [path for path in paths if not any(ROOT.glob(path))]
+    expect(paths and not missing, "scripts/verify_rows.txt names missing paths:", *missing)
 
 
 def commands_of(target):
@@ -70,7 +83,7 @@ def the_rows_that_depend_on_grpc_test_the_shipped_build(_):
 @test
 def the_memory_cases_also_run_on_the_distribution_build(_):
     """Its gRPC has no overload protection, so only there do the floods need the memory guard."""
-    expect("threads" in {target for _, target in rows().values()})
+    expect("threads" in rows())
     expect("GRPC_THREADS=4 test/schedule/memory.sh" in commands_of("threads"))
 
 
@@ -91,8 +104,9 @@ class Checkout:
 
     def __init__(self, story):
         self.root = story.directory
-        copy_into(self.root, "scripts/verify.sh", "scripts/verify_preflight.sh", "docs/internals/benchmarks.md",
+        copy_into(self.root, "scripts/verify.sh", "scripts/verify_preflight.sh", "scripts/verify_rows.txt",
                   ".gitignore")
+        write_script(self.root / ".ci/run", "make ci")
         write_script(self.root / "scripts/setup.sh", 'echo "$1" >>build/installed')
         self.mock(**READY_MACHINE)
         for name in REAL_TOOLS:
@@ -100,6 +114,8 @@ class Checkout:
         write_script(self.root / "build/make", 'cat; echo "$1" >>build/made; eval "$ACTION"; [ "$1" != "$FAILING" ]')
         self.git("init", "--quiet")
         self.first = self.commit("CMakeLists.txt", "project(phalanx VERSION 2.7.0 LANGUAGES C)")
+        self.results = self.root / "scripts/verify_results.txt"
+        self.commit(self.results, "".join(f"{name} passed {self.first} 12\n" for name in rows()))
 
     def mock(self, **bodies):
         """None uninstalls a program."""
@@ -109,15 +125,17 @@ class Checkout:
             else:
                 write_script(self.root / "build" / name, body)
 
-    def git(self, *words):
+    def git(self, *words, **environment):
         command = [require("git"), "-c", "user.name=test", "-c", "user.email=test@example.com", *words]
-        return subprocess.check_output(command, cwd=self.root, env={"PATH": os.environ["PATH"]}, text=True).strip()
+        environment["PATH"] = os.environ["PATH"]
+        return subprocess.check_output(command, cwd=self.root, env=environment, text=True).strip()
 
     def commit(self, path, text):
+        (self.root / path).parent.mkdir(parents=True, exist_ok=True)
         (self.root / path).write_text(text)
         self.git("add", ".")
         self.git("commit", "--message", path)
-        return self.git("rev-parse", "--short", "HEAD")
+        return self.git("rev-parse", "--short=8", "HEAD")
 
     def verify(self, *selections, **environment):
         """The exit status, and the targets that ran. Sets `shown` to each row's last line, without its name."""
@@ -129,15 +147,45 @@ class Checkout:
 
 
 @test
-def verify_selects_rows_and_resumes(story):
-    checkout, table = Checkout(story), rows().values()
-    release, weekly = ([target for schedule, target in table if schedule == it] for it in ("release", "weekly"))
+def a_release_runs_the_rows_whose_paths_have_changed_and_resumes(story):
+    checkout = Checkout(story)
     expect(checkout.verify("sim", "unknown") == (2, []))
-    expect(checkout.verify("summary") == (1, []))
-    expect(checkout.verify(FAILING="fuzz") == (1, release))
-    expect(checkout.verify("weekly", "model", FAILING="model") == (1, weekly))
-    expect(checkout.verify("all") == (0, ["fuzz", "model"]))
-    expect(checkout.verify("tls", "sim") == (0, []))
+    expect(checkout.verify() == (0, []) and checkout.verify("summary") == (0, []), checkout.errors)
+    changed = checkout.commit("test/foreign/s3/deep/file", "new")
+    expect(checkout.verify("summary") == (1, []) and checkout.shown["backup-s3"].endswith("due"), checkout.shown)
+    expect(checkout.verify(FAILING="sim") == (1, [*ALWAYS, "backup-s3"]))
+    expect(checkout.verify() == (0, ["sim"]))
+    expect(re.search(rf"(?m)^backup-s3 +passed +{changed} +\d+$", checkout.results.read_text()))
+    checkout.commit(checkout.results, checkout.results.read_text())
+    expect(checkout.verify("summary") == (0, []), "the results themselves make no row due:", checkout.shown)
+    expect(checkout.verify("sim", "tls", "sim") == (0, ["sim", "tls"]))
+
+
+@test
+def a_change_to_the_manual_repeats_only_the_rows_that_execute_it(story):
+    checkout = Checkout(story)
+    checkout.commit("docs/internals/raft.md", "words")
+    expect(checkout.verify() == (0, ["ci"]))
+    checkout.commit("docs/secure.md", "systemctl start phalanx")
+    expect(checkout.verify() == (0, ["ci", "systemd", "etcd-examples"]))
+
+
+@test
+def the_oldest_rows_take_turns_for_half_an_hour(story):
+    checkout = Checkout(story)
+    checkout.results.write_text(re.sub(r"(?m)^(tls|proxies) passed", r"\1 unknown", checkout.results.read_text()))
+    expect(checkout.verify("summary") == (0, []), "an unknown outcome alone makes no row due:", checkout.shown)
+    checkout.commit("source.c", "later")
+    checkout.git("commit", "--amend", "--no-edit", GIT_COMMITTER_DATE="2040-01-01T00:00:00Z")
+    expect(checkout.verify("oldest") == (0, ["proxies", "tls", "ci"]))
+    expect(checkout.verify("oldest") == (0, ["sim", "upgrade", "release-gate"]))
+
+
+@test
+def full_selects_the_long_form_of_a_row(story):
+    checkout, action = Checkout(story), 'echo "$2" >>build/made'
+    expect(checkout.verify("asan", "mesh", ACTION=action) == (0, ["asan-unit", "mesh", "PERCENT=10"]))
+    expect(checkout.verify("asan", "mesh", ACTION=action, FULL="1") == (0, ["asan", "mesh"]))
 
 
 @test
@@ -145,11 +193,11 @@ def verify_names_all_that_the_machine_lacks_before_its_first_row(story):
     checkout = Checkout(story)
     checkout.mock(id="echo 1000", micromamba=None, df=f"echo; echo disk 0 0 {19 << 20}")
     (checkout.root / ".git/shallow").write_text(checkout.git("rev-parse", "HEAD") + "\n")
-    expect(checkout.verify() == (1, []) and not (checkout.root / "build/installed").exists())
+    expect(checkout.verify("all") == (1, []) and not (checkout.root / "build/installed").exists())
     for problem in ("need root", "micromamba", "19 GiB", "git fetch --unshallow"):
         expect(problem in checkout.errors, problem, checkout.errors)
     expect(checkout.verify("sim") == (0, ["sim"]), "this row needs none of that:", checkout.errors)
-    expect(checkout.verify("summary") == (1, []) and not checkout.errors, checkout.errors)
+    expect(checkout.verify("summary") == (0, []) and not checkout.errors, checkout.errors)
 
     checkout.mock(**READY_MACHINE | {"unshare": "exit 1"})
     expect(checkout.verify("noisy") == (1, []) and "--privileged" in checkout.errors, checkout.errors)
@@ -188,44 +236,31 @@ def verify_refuses_a_docker_that_cannot_start_the_privileged_container(story):
 
 
 @test
-def a_late_fix_keeps_the_other_results_and_marks_them(story):
+def a_pass_on_uncommitted_files_leaves_its_row_due(story):
     checkout = Checkout(story)
-    checkout.verify(FAILING="noisy")
-    fix = checkout.commit("source.c", "fixed")
-    expect(checkout.verify("mesh") == (0, ["mesh"]))
-    expect(checkout.verify("summary") == (1, []) and checkout.shown["noisy"].startswith("FAILED"))
-    expect(checkout.verify("remaining") == (0, ["noisy"]))
-    expect(checkout.verify("summary") == (0, []))
-    expect(re.fullmatch(rf"passed \d+\.\d min {fix}", checkout.shown["mesh"]), checkout.shown)
-    expect(checkout.shown["sim"].endswith(f"min {checkout.first} on older code"), checkout.shown)
-
-
-@test
-def a_row_runs_again_after_any_file_changed(story):
-    checkout = Checkout(story)
-    checkout.commit("docs/install.md", "systemctl start phalanx")
-    page = checkout.root / "docs/install.md"
-    checkout.verify("systemd")
-    for change in (lambda: page.write_text(""), lambda: page.chmod(0o755), page.unlink,
-                   (checkout.root / "README.md").touch):
+    checkout.commit(".github/check.yml", "on: push")
+    file = checkout.root / ".github/check.yml"
+    for change in (lambda: file.write_text(""), lambda: file.chmod(0o755), file.unlink, file.with_name("new").touch):
         change()
-        expect(checkout.verify("systemd") == (0, ["systemd"]) and checkout.shown["systemd"].endswith("-dirty"))
-    checkout.verify("sim", ACTION="touch edited")
-    (checkout.root / "edited").unlink()
-    expect(checkout.verify("sim", "systemd") == (0, ["sim"]))
+        expect(checkout.verify("workflows") == (0, ["workflows"]) and "-dirty" in checkout.shown["workflows"])
+        checkout.git("checkout", "--quiet", ".github")
+        checkout.git("clean", "--force", ".github")
+        expect(checkout.verify("summary")[0] == 1 and checkout.shown["workflows"].endswith("due"), checkout.shown)
+    checkout.verify("workflows", ACTION="touch .github/edited")
+    expect("-dirty" in checkout.shown["workflows"], checkout.shown)
+    checkout.git("clean", "--force", ".github")
+    checkout.verify("workflows", ACTION="touch elsewhere")
+    expect("-dirty" not in checkout.shown["workflows"], checkout.shown)
 
 
 @test
 def a_failed_skipped_or_unfinished_run_replaces_an_older_pass(story):
     checkout = Checkout(story)
-    for number, action in enumerate(("exit 1", "echo 'skipped a_case: it needs root'")):
-        expect(checkout.verify("sim") == (0, ["sim"]))
-        checkout.commit("source.c", str(number))
+    for action in "exit 1", "echo 'skipped a_case: it needs root'":
         expect(checkout.verify("sim", ACTION=action) == (1, ["sim"]))
-        expect(checkout.verify("summary", "sim") == (1, []))
-    checkout.verify("sim")
-    checkout.commit("source.c", "again")
-    expect(checkout.verify("sim", ACTION="scripts/verify.sh summary sim | grep '^sim *unfinished' || exit")[0] == 0)
+        expect(checkout.verify("summary") == (1, []))
+        expect(checkout.verify() == (0, ["sim"]))
+    expect(checkout.verify("sim", ACTION="scripts/verify.sh summary | grep '^sim *unfinished' || exit")[0] == 0)
 
 
 @test
@@ -235,7 +270,7 @@ def only_the_version_changes_what_a_row_runs(story):
     checkout.commit("source.c", "fixed")
     expect(checkout.verify("sim", ACTION=action, TESTS="few", ETCD_CONTROL="etcd", PHALANX_SEED="5") == first)
     checkout.commit("CMakeLists.txt", "project(phalanx VERSION 2.7.1 LANGUAGES C)")
-    _, words = checkout.verify("remaining", "sim", ACTION=action)
+    _, words = checkout.verify("sim", ACTION=action)
     expect(set(words) & set(first[1]) == {"sim"}, words, first)
 
 
