@@ -280,7 +280,7 @@ heap-sweep: programs ## search every method for memory that admission does not c
 	scripts/setup.sh test
 	PHALANX_ROUNDS=1 /usr/bin/python3 test/stress/heap_test.py
 
-mesh: release-programs ## chaos in five emulated regions, also with loss, large values and the previous version; needs root
+mesh: release-programs ## chaos in five emulated regions, also with loss, large values and the previous version; outages beside etcd; needs root and Go
 	scripts/setup.sh test
 	test/upgrade/run.sh -- true # builds the previous version
 	printf '%s\n' \
@@ -290,6 +290,8 @@ mesh: release-programs ## chaos in five emulated regions, also with loss, large 
 	  'test/upgrade/run.sh -- $(CHAOS) --driver mixed --rounds $(call scaled,5)' \
 	  'PHALANX_ROUNDS=1 $(ON_RELEASE) /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays' \
 	  | $(TWO_AT_A_TIME)
+	etcd=$$(test/foreign/tools.sh etcd) && PATH=$$etcd:$$PATH test/upgrade/run.sh -- $(ON_RELEASE) test/bench/outages.py \
+	  --columns phalanx rule etcd old-leader new-leader
 
 harmless-faults: release-programs ## overlap faults that damage no data; the cluster must recover by itself; needs root
 	scripts/setup.sh test
