@@ -243,18 +243,20 @@ static enum status read_change(struct kv_machine *m, const struct kv_key_change 
                                struct kv_origin *ret_origin) {
     struct kv_slot slot;
     struct kv_version version = {0};
-    bool is_compacted = change->revision < m->meta.compact_revision;
+    bool wants_newest = change->revision == 0;
+    int64_t revision = wants_newest ? m->meta.revision : change->revision;
+    bool is_compacted = revision < m->meta.compact_revision;
     enum status status = kv__key_find(m, KV_TABLE_KEY, change->key, &slot);
     if (status == STATUS_OK && !slot.is_found)
         status = kv__key_find(m, KV_TABLE_DELETED, change->key, &slot);
     if (status == STATUS_OK && slot.is_found && is_compacted)
         status = kv__version_at(m, slot.entry.place, m->meta.compact_revision, &version);
     else if (status == STATUS_OK && slot.is_found)
-        status = kv__version_until(m, slot.entry.place, change->revision, &version);
+        status = kv__version_until(m, slot.entry.place, revision, &version);
     if (status != STATUS_OK && status != STATUS_NOT_FOUND)
         return status;
-    bool is_change = status == STATUS_OK && version.place.revision == change->revision;
-    return kv__origin_of_version(m, is_change ? change->revision : 0, ret_origin);
+    bool is_change = status == STATUS_OK && (wants_newest || version.place.revision == revision);
+    return kv__origin_of_version(m, is_change ? version.place.revision : 0, ret_origin);
 }
 
 enum status kv__origins_read(struct kv_machine *m, const struct kv_request *request,
