@@ -16,6 +16,7 @@ class Ban(NamedTuple):
     pattern: str  # a regular expression for the code without its comments
     home: str | None  # the only file that may have it
     instead: str
+    files: str = ""  # a regular expression for the start of the paths to which it applies
 
 
 def calls(*names: str) -> str:
@@ -38,6 +39,10 @@ BANS = [
     Ban(calls("iconv_open", "OPENSSL_uni2utf8"), None, "text_file_open() of os/text_file.h"),
     Ban(r'(?i)"\\xff\\xfe"|"\\xfe\\xff"', "src/os/text_file.c", "text_file_open() of os/text_file.h"),
     Ban(r'"export "', "src/base/variable.c", "variable_split() of base/variable.h"),
+    # A mirror moves whole batches of staged files, in both directions.
+    Ban(calls("rename", "renameat", "renameat2"), "cmd/phalanx/shared/new_file.c",
+        "cli_new_file_publish() of phalanx/shared/new_file.h",
+        files=r"cmd/phalanx/(?!config/mirror/(tree|rollback|attributes)\.c)"),
 ]
 
 LITERAL_OR_COMMENT = re.compile(r""""(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|(/\*.*?\*/|//[^\n]*)""", re.DOTALL)
@@ -52,7 +57,7 @@ def complaints_about(file: str) -> list[str]:
     code = without_comments(Path(file).read_text())
     complaints = []
     for ban in BANS:
-        if file != ban.home:
+        if file != ban.home and re.match(ban.files, file):
             for found in re.finditer(ban.pattern, code):
                 line = code.count("\n", 0, found.start()) + 1
                 complaints.append(f"{file}:{line}: `{found[0]}` is banned here; use {ban.instead}")

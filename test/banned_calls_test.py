@@ -24,6 +24,7 @@ CASES = [
     ('iconv_open("UTF-8", "UTF-16");', None, "text_file_open(fd);"),
     (r'memcmp(text, "\xff\xfe", 2);', "src/os/text_file.c", r'memcmp(text, "\xff\xff", 2);'),
     ('strncmp(line, "export ", 7);', "src/base/variable.c", 'strcmp(command, "export");'),
+    ("rename(draft, path);", "cmd/phalanx/shared/new_file.c", "rename(a, b); /* outside the CLI */"),
 ]
 
 

@@ -1,5 +1,4 @@
 /* snapshot save: a server's state into a file that appears only when it is whole. */
-#include "os/directory_sync.h"
 #include "os/file_attributes.h"
 #include "phalanx/backup/snapshot.h"
 #include "phalanx/backup/snapshot_source.h"
@@ -7,23 +6,20 @@
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
 #include "phalanx/output/progress.h"
+#include "phalanx/shared/new_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-/* What Linux takes, with the final zero. */
-#define PATH_BYTES_MAX 4096
-
 struct save {
     const struct cli_flags *flags;
     const char *path;
-    char temporary[PATH_BYTES_MAX]; /* beside `path`, so that it can be renamed */
+    struct cli_new_file file; /* closed with `is_stdout` */
     int fd;
     bool is_stdout;
     struct cli_snapshot_source source;
@@ -34,29 +30,6 @@ struct save {
     enum status failed; /* why the sink stopped; STATUS_OK: it did not */
     int error;          /* errno, when that was STATUS_IO */
 };
-
-/* ---- Interrupts ---------------------------------------------------------------------------- */
-
-/* What to remove when the program is interrupted. */
-static char unfinished[PATH_BYTES_MAX];
-
-static void on_interrupt(int signal_number) {
-    (void)unlink(unfinished);
-    (void)signal(signal_number, SIG_DFL);
-    (void)raise(signal_number);
-}
-
-static void remove_when_interrupted(const char *path) {
-    static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE, SIGQUIT};
-    struct sigaction action = {.sa_handler = on_interrupt};
-    snprintf(unfinished, sizeof unfinished, "%s", path);
-    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++) {
-        struct sigaction old;
-        /* What is ignored, as nohup does, stays so. */
-        if (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN)
-            (void)sigaction(signals[i], &action, NULL);
-    }
-}
 
 /* ---- The file ------------------------------------------------------------------------------ */
 
@@ -98,7 +71,7 @@ static bool check_old(struct save *save) {
 static bool open_stdout(struct save *save) {
     save->is_stdout = true;
     save->fd = STDOUT_FILENO;
-    snprintf(save->temporary, sizeof save->temporary, "stdout");
+    save->path = "stdout";
     if (!isatty(STDOUT_FILENO))
         return true;
     cli_error("snapshot save: stdout is a terminal: redirect it, or name a file");
@@ -110,15 +83,12 @@ static bool save_open(struct save *save) {
         return open_stdout(save);
     if (!check_old(save))
         return false;
-    int len = snprintf(save->temporary, sizeof save->temporary, "%s.%ld.part", save->path,
-                       (long)getpid());
-    if (len >= (int)sizeof save->temporary)
-        return save_fail("cannot create", save->path, ENAMETOOLONG);
-    save->fd = open(save->temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
-    if (save->fd < 0)
-        return save_fail("cannot create", save->temporary, errno);
-    remove_when_interrupted(save->temporary);
-    return true;
+    if (!cli_new_file_open(&save->file, save->path, 0640))
+        return save_fail("cannot create", save->path, errno);
+    cli_new_file_remove_on_signal(&save->file);
+    save->fd = fileno(save->file.stream);
+    return file_attributes_keep(save->fd, AT_FDCWD, save->path) ||
+           save_fail("cannot keep its access rights", save->path, errno);
 }
 
 static bool write_fully(int fd, struct bytes bytes) {
@@ -134,13 +104,8 @@ static bool write_fully(int fd, struct bytes bytes) {
 }
 
 static bool save_publish(struct save *save) {
-    if (fsync(save->fd) != 0)
-        return save_fail("cannot sync", save->temporary, errno);
-    if (rename(save->temporary, save->path) != 0)
-        return save_fail("cannot rename", save->temporary, errno);
-    if (directory_sync_parent(save->path) != STATUS_OK)
-        return save_fail("cannot sync the directory of", save->path, errno);
-    return true;
+    return cli_new_file_publish(&save->file, save->path) ||
+           save_fail("cannot write", save->path, errno);
 }
 
 /* ---- The stream ---------------------------------------------------------------------------- */
@@ -167,7 +132,7 @@ static void attempt_snapshot(void *context, struct rpc_client *client, uint64_t 
 /* The sink stopped the transfer. */
 static enum cli_exit fail_sink(const struct save *save) {
     if (save->failed == STATUS_IO && save->error != 0)
-        (void)save_fail("cannot write", save->temporary, save->error);
+        (void)save_fail("cannot write", save->path, save->error);
     else
         cli_error("snapshot save: the stream is corrupt (%s); no file was created: try again, or "
                   "use another server with -addr",
@@ -207,7 +172,7 @@ static bool append_stamp(struct save *save, struct store_snapshot_info *info) {
     size_t len = store_stamp_encode(&info->stamp, info->bytes, tail);
     info->bytes += len;
     return write_fully(save->fd, bytes_of(tail, len)) ||
-           save_fail("cannot write", save->temporary, errno);
+           save_fail("cannot write", save->path, errno);
 }
 
 static enum cli_exit finish(const struct cli_invocation *invocation, struct save *save) {
@@ -239,19 +204,11 @@ enum cli_exit cli_run_snapshot_save(const struct cli_invocation *invocation) {
         cli_error("snapshot save: %s", status_text(status));
         return CLI_EXIT_ERROR;
     }
-    enum cli_exit end = CLI_EXIT_ERROR;
-    if (save_open(&save)) {
-        if (save.is_stdout || file_attributes_keep(save.fd, AT_FDCWD, save.path))
-            end = cli_caller_run(save.flags, receive, &save);
-        else
-            (void)save_fail("cannot keep its access rights", save.path, errno);
-        if (end == CLI_EXIT_OK)
-            end = finish(invocation, &save);
-        if (end != CLI_EXIT_OK && !save.is_stdout)
-            (void)unlink(save.temporary);
-        if (!save.is_stdout)
-            close(save.fd);
-    }
+    enum cli_exit end =
+        save_open(&save) ? cli_caller_run(save.flags, receive, &save) : CLI_EXIT_ERROR;
+    if (end == CLI_EXIT_OK)
+        end = finish(invocation, &save);
+    cli_new_file_close(&save.file);
     store_restore_free(save.check);
     return end;
 }

@@ -4,6 +4,7 @@
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
 #include "phalanx/security/issuing.h"
+#include "phalanx/shared/new_file.h"
 #include "pki/pem.h"
 #include "pki/pki.h"
 
@@ -34,7 +35,7 @@ struct file {
     const char *text;
     mode_t mode;
     char path[PATH_MAX];
-    char temporary[PATH_MAX + 8]; /* path of the temporary file, or empty */
+    struct cli_new_file draft;
 };
 
 enum { FILE_CA, FILE_CERTIFICATE, FILE_KEY, FILE_COUNT };
@@ -80,17 +81,13 @@ static bool keeps_readers(const char *path, int fd) {
 }
 
 /* False: errno says why. */
-static bool write_temporary(struct file *file) {
-    snprintf(file->temporary, sizeof file->temporary, "%s.XXXXXX", file->path);
-    int fd = mkstemp(file->temporary);
-    if (fd < 0) {
-        file->temporary[0] = '\0';
+static bool write_draft(struct file *file) {
+    if (!cli_new_file_open(&file->draft, file->path, 0600))
         return false;
-    }
-    bool is_written =
-        fchmod(fd, file->mode) == 0 && file_attributes_keep(fd, AT_FDCWD, file->path) &&
-        keeps_readers(file->path, fd) && dprintf(fd, "%s", file->text) > 0 && fsync(fd) == 0;
-    return close(fd) == 0 && is_written;
+    int fd = fileno(file->draft.stream);
+    return fchmod(fd, file->mode) == 0 && file_attributes_keep(fd, AT_FDCWD, file->path) &&
+           keeps_readers(file->path, fd) && fputs(file->text, file->draft.stream) >= 0 &&
+           cli_new_file_sync(&file->draft);
 }
 
 /* Programs may be reloading these files, so all are complete before the first is replaced. */
@@ -98,15 +95,14 @@ static bool write_files(struct file *files, const char *directory) {
     const struct file *failed = NULL;
     (void)mkdir(directory, 0777); /* usually exists; other errors surface at the first write */
     for (size_t i = 0; i < FILE_COUNT && failed == NULL; i++)
-        failed = write_temporary(&files[i]) ? NULL : &files[i];
+        failed = write_draft(&files[i]) ? NULL : &files[i];
     for (size_t i = 0; i < FILE_COUNT && failed == NULL; i++)
-        failed = rename(files[i].temporary, files[i].path) == 0 ? NULL : &files[i];
-    if (failed == NULL)
-        return true;
-    cli_error("cannot write %s: %s", failed->path, strerror(errno));
+        failed = cli_new_file_publish(&files[i].draft, files[i].path) ? NULL : &files[i];
+    if (failed != NULL)
+        cli_error("cannot write %s: %s", failed->path, strerror(errno));
     for (size_t i = 0; i < FILE_COUNT; i++)
-        (void)unlink(files[i].temporary); /* some do not exist */
-    return false;
+        cli_new_file_close(&files[i].draft);
+    return failed == NULL;
 }
 
 static void print_files(const struct file *files, uint64_t expires_at_s, bool is_json) {

@@ -6,6 +6,7 @@
 #include "phalanx/output/output.h"
 #include "phalanx/shared/context.h"
 #include "phalanx/shared/context_file.h"
+#include "phalanx/shared/new_file.h"
 #include "pki/pem.h"
 
 #include <errno.h>
@@ -116,22 +117,18 @@ enum cli_exit cli_run_context_save(const struct cli_invocation *invocation) {
         return CLI_EXIT_USAGE;
     if (source != NULL && !read_source(source, &flags))
         return CLI_EXIT_ERROR;
-    cli_context_path(CONTEXT_FOLDER, ".XXXXXX", draft);
-    make_folders(draft);
-    int fd = mkostemp(draft, O_CLOEXEC); /* only its owner can read it */
-    FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
-    bool is_valid = file == NULL || write_variables(file, &flags);
-    bool is_synced =
-        file != NULL && fflush(file) == 0 &&
-        file_attributes_keep(fd, AT_FDCWD, cli_context_path(CONTEXT_FOLDER, name, path)) &&
-        fsync(fd) == 0;
-    bool is_written = file != NULL && fclose(file) == 0 && is_synced;
-    if (is_valid && is_written && rename(draft, path) == 0)
-        return CLI_EXIT_OK;
-    if (is_valid)
-        cli_error("context save: %s: %s", draft, strerror(errno));
-    (void)unlink(draft); /* it may not exist */
-    return CLI_EXIT_ERROR;
+    struct cli_new_file file;
+    cli_context_path(CONTEXT_FOLDER, name, path);
+    make_folders(path);
+    /* `context list` skips a name that begins with a dot. */
+    bool is_open = cli_new_file_open(&file, cli_context_path(CONTEXT_FOLDER, "", draft), 0600) &&
+                   file_attributes_keep(fileno(file.stream), AT_FDCWD, path);
+    bool is_valid = !is_open || write_variables(file.stream, &flags);
+    bool is_saved = is_open && is_valid && cli_new_file_publish(&file, path);
+    if (is_valid && !is_saved)
+        cli_error("context save: %s: %s", path, strerror(errno));
+    cli_new_file_close(&file);
+    return is_saved ? CLI_EXIT_OK : CLI_EXIT_ERROR;
 }
 
 enum cli_exit cli_run_context_use(const struct cli_invocation *invocation) {

@@ -2,24 +2,14 @@
 
 #include "os/temporary_directory.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/new_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
-#include <signal.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+static struct cli_new_file created; /* closed if the spool is that of an earlier run */
 static char path[PATH_MAX];
-static volatile sig_atomic_t is_temporary;
-
-static void end_by_signal(int number) {
-    if (is_temporary)
-        (void)unlink(path);
-    (void)signal(number, SIG_DFL);
-    (void)raise(number);
-}
 
 const char *cli_spool_directory(void) {
     return temporary_directory();
@@ -32,14 +22,14 @@ static bool fail(const char *command) {
 }
 
 FILE *cli_spool_create(const char *command) {
-    const int endings[] = {SIGINT, SIGTERM, SIGHUP};
-    (void)snprintf(path, sizeof path, "%s/phalanx-%s-XXXXXX", temporary_directory(), command);
-    int fd = mkostemp(path, O_CLOEXEC);
-    is_temporary = fd >= 0 || fail(command);
-    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++)
-        if (signal(endings[i], end_by_signal) == SIG_IGN)
-            (void)signal(endings[i], SIG_IGN);
-    return fd >= 0 ? fdopen(fd, "w+") : NULL;
+    (void)snprintf(path, sizeof path, "%s/phalanx-%s-spool", temporary_directory(), command);
+    if (!cli_new_file_open(&created, path, 0600)) {
+        (void)fail(command);
+        return NULL;
+    }
+    cli_new_file_remove_on_signal(&created);
+    memcpy(path, created.temporary, sizeof path);
+    return created.stream;
 }
 
 /* Opens only this user's files, so that others who share the directory cannot inject values. */
@@ -56,11 +46,14 @@ bool cli_spool_rewind(FILE *spool, const char *command) {
 
 bool cli_spool_keep(FILE *spool, const char *command, const char *name) {
     char kept[PATH_MAX];
-    (void)snprintf(kept, sizeof kept, "%s/%s", temporary_directory(),
-                   name ? name : strrchr(path, '/') + 1);
-    if (fsync(fileno(spool)) != 0 || rename(path, kept) != 0)
+    if (spool != created.stream) /* an earlier run has kept it */
+        return true;
+    if (name != NULL)
+        (void)snprintf(kept, sizeof kept, "%s/%s", temporary_directory(), name);
+    else /* the unique name, without its suffix */
+        (void)snprintf(kept, sizeof kept, "%.*s", (int)(strrchr(path, '.') - path), path);
+    if (!cli_new_file_publish(&created, kept))
         return fail(command);
-    is_temporary = false;
     memcpy(path, kept, sizeof path);
     return true;
 }
@@ -70,8 +63,12 @@ const char *cli_spool_path(void) {
 }
 
 void cli_spool_close(FILE *spool, bool deletes) {
-    if (spool && (deletes || is_temporary))
+    if (spool == NULL)
+        return;
+    if (deletes)
         (void)unlink(path);
-    if (spool)
-        (void)fclose(spool); /* cli_spool_keep() has already synced a kept file */
+    if (spool == created.stream)
+        cli_new_file_close(&created);
+    else
+        (void)fclose(spool); /* it was only read */
 }

@@ -2,6 +2,7 @@
 
 #include "base/mix.h"
 #include "os/file_attributes.h"
+#include "phalanx/shared/new_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -65,8 +66,14 @@ bool mirror_file_sync(int directory, const char *name) {
 }
 
 bool mirror_file_replace(int state, const char *name, struct bytes content) {
-    return mirror_file_matches(state, name, mirror_hash(content), &(struct stat){0}) ||
-           (mirror_file_write(state, ".new", content, -1, NULL) &&
-            mirror_file_sync(state, ".new") && renameat(state, ".new", state, name) == 0 &&
-            fsync(state) == 0);
+    struct cli_new_file file;
+    if (mirror_file_matches(state, name, mirror_hash(content), &(struct stat){0}))
+        return true;
+    if (!cli_new_file_open_at(&file, state, 0666))
+        return false;
+    if (content.len > 0)
+        (void)fwrite(content.data, 1, content.len, file.stream); /* publishing checks the stream */
+    bool is_replaced = cli_new_file_publish(&file, name);
+    cli_new_file_close(&file);
+    return is_replaced;
 }
