@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <libgen.h>
 #include <linux/fs.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -38,30 +39,14 @@ struct store_directory {
     char problem[512];
 };
 
-/* Writes the path of the directory that contains `path`. */
-static void parent_of(const char *path, char ret_parent[PATH_MAX]) {
-    size_t len = strlen(path);
-    while (len > 1 && path[len - 1] == '/')
-        len--;
-    while (len > 0 && path[len - 1] != '/')
-        len--;
-    while (len > 1 && path[len - 1] == '/')
-        len--;
-    if (len == 0) { /* a name alone */
-        memcpy(ret_parent, ".", 2);
-        return;
-    }
-    memcpy(ret_parent, path, len);
-    ret_parent[len] = '\0';
-}
-
 enum status store__directory_make(const char *path) {
     if (mkdir(path, DIRECTORY_MODE) == 0 || errno == EEXIST)
         return STATUS_OK;
     if (errno != ENOENT)
         return STATUS_IO;
-    char parent[PATH_MAX];
-    parent_of(path, parent);
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof copy, "%s", path); /* mkdir() has refused a longer path */
+    const char *parent = dirname(copy);
     if (strcmp(parent, path) == 0)
         return STATUS_IO;
     enum status status = store__directory_make(parent);
@@ -73,16 +58,15 @@ enum status store__directory_make(const char *path) {
 /* Sync the parent directories up to the root, since a start that was killed may have created any of
  * them. Those that we may not read were created by others, long ago. */
 static enum status sync_ancestors(const char *path) {
-    char child[PATH_MAX];
-    char parent[PATH_MAX];
-    if (!realpath(path, child))
+    char memory[PATH_MAX];
+    char *ancestor = realpath(path, memory);
+    if (!ancestor)
         return STATUS_IO;
-    while (strcmp(child, "/") != 0) {
-        parent_of(child, parent);
-        enum status status = store__directory_sync(parent);
+    while (strcmp(ancestor, "/") != 0) {
+        ancestor = dirname(ancestor);
+        enum status status = store__directory_sync(ancestor);
         if (status != STATUS_OK && errno != EACCES && errno != EPERM)
             return status;
-        memcpy(child, parent, sizeof child);
     }
     return STATUS_OK;
 }
