@@ -32,6 +32,7 @@ install(DIRECTORY docs DESTINATION share/doc/phalanx
   FILES_MATCHING PATTERN *.md PATTERN *.png PATTERN client.py PATTERN client.js
   PATTERN main.go PATTERN go.mod PATTERN go.sum
   PATTERN internals EXCLUDE PATTERN docs/examples/*/phalanx EXCLUDE PATTERN node_modules EXCLUDE)
+install(SCRIPT cmake/unlink_sources.cmake)
 
 # The unit names the programs where they are installed, which is known only then.
 install(CODE "

@@ -72,6 +72,9 @@ def installs_below_any_prefix(story):
             expect((there / name).stat().st_size > 0, name)
         expect_unit_of(prefix, there / "lib/systemd/system/phalanx.service")
         expect(run(there / "bin/phalanx", "version") == run(CLI, "version"))
+        for page in (there / "share/doc/phalanx").rglob("*.md"):
+            for target in re.findall(r"\]\(([^)#:]+)[#)]", page.read_text()):
+                expect((page.parent / target).exists(), page, "links to the missing", target)
 
 
 @test

@@ -1,0 +1,20 @@
+# Runs at the installation. The manual links to sources and design pages that are not installed, so
+# each such link becomes its text and the file's path in the source repository.
+
+set(root "$ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}/share/doc/phalanx")
+cmake_path(ABSOLUTE_PATH root)
+file(GLOB_RECURSE pages RELATIVE "${root}" "${root}/docs/*.md")
+foreach(page IN LISTS pages ITEMS README.md CHANGELOG.md SECURITY.md)
+  file(READ "${root}/${page}" text)
+  cmake_path(GET page PARENT_PATH folder)
+  string(REGEX MATCHALL "\\([-A-Za-z0-9_./]+[#)]" targets "${text}")
+  list(TRANSFORM targets REPLACE "^.(.*).$" "\\1")
+  foreach(target IN LISTS targets)
+    cmake_path(APPEND folder "${target}" OUTPUT_VARIABLE path)
+    cmake_path(NORMAL_PATH path)
+    if(NOT EXISTS "${root}/${path}")
+      string(REGEX REPLACE "\\[([^][]*)\\]\\(${target}(#[^)]*)?\\)" "\\1 (`${path}` in the sources)" text "${text}")
+    endif()
+  endforeach()
+  file(WRITE "${root}/${page}" "${text}")
+endforeach()
