@@ -8,10 +8,10 @@
 #include "phalanx/config/mirror/files.h"
 #include "phalanx/config/mirror/read.h"
 #include "phalanx/config/mirror/rejection.h"
-#include "phalanx/config/mirror/reporter.h"
 #include "phalanx/line/consent.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/folder/folder.h"
+#include "phalanx/shared/mirrors/reporter.h"
 #include "phalanx/shared/process/shell.h"
 
 #include <ctype.h>

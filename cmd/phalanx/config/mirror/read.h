@@ -3,8 +3,8 @@
 #define PHALANX_CLI_MIRROR_READ_H
 
 #include "phalanx/client/wait.h"
-#include "phalanx/config/mirror/reporter.h"
 #include "phalanx/config/mirror/source.h"
+#include "phalanx/shared/mirrors/reporter.h"
 
 struct mirror_reader {
     struct cli_caller *caller;

@@ -1,4 +1,4 @@
-#include "phalanx/config/mirror/reporter.h"
+#include "phalanx/shared/mirrors/reporter.h"
 
 #include "os/clock.h"
 #include "os/thread.h"
