@@ -2,7 +2,6 @@
 
 #include "os/clock.h"
 #include "os/thread.h"
-#include "phalanx/line/ignored_signal.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/lease_requests.h"
 
@@ -11,7 +10,6 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 /* After a renewal that failed. */
@@ -45,25 +43,6 @@ struct cli_keeper {
     int lingering_signal;        /* the one that interrupted a lingering job; 0: none */
     bool has_reported_lingering;
 };
-
-/* A container image can choose any stop signal. Only faults and job control are left to act on this
- * process. */
-static sigset_t taken_signals(void) {
-    const int others[] = {SIGSEGV, SIGBUS,  SIGFPE,  SIGILL,  SIGTRAP, SIGSYS,
-                          SIGABRT, SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT};
-    sigset_t set;
-    (void)sigfillset(&set); /* none of these can fail */
-    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
-        (void)sigdelset(&set, others[i]);
-    return set;
-}
-
-sigset_t cli_keeper_hold_signals(void) {
-    sigset_t set = taken_signals();
-    sigset_t before;
-    CHECK(pthread_sigmask(SIG_BLOCK, &set, &before) == 0);
-    return before;
-}
 
 uint64_t cli_keeper_ttl_ms(const struct cli_flags *flags, bool is_lock) {
     int64_t default_s = is_lock ? LOCK_TTL_S_DEFAULT : TTL_S_DEFAULT;
@@ -127,63 +106,33 @@ static _Noreturn void finish_job(struct cli_keeper *keeper) {
           result.status == 0 && has_failed ? CLI_EXIT_ERROR : result.status);
 }
 
-/* SIGQUIT stops nginx, but a JVM only prints its threads, and a script's background job inherits an
- * ignored SIGINT. A service that survives those returns. In an outage, keep() revokes the lease. */
+/* A service that survives a doubtful signal returns. In an outage, keep() revokes the lease. */
 static void withdraw_if_stopping(struct cli_keeper *keeper, int number) {
-    if (number == SIGTERM || (number == SIGINT && !cli_signal_is_ignored(SIGINT)) ||
-        cli_job_is_stopping(keeper->job))
-        keeper->withdrawn_until_ms = UINT64_MAX;
-    else if ((number == SIGQUIT || number == SIGINT) && keeper->withdrawn_until_ms != UINT64_MAX)
-        keeper->withdrawn_until_ms = clock_ms() + keeper->ttl_ms;
-    else
+    uint64_t until_ms = cli_job_is_stopping(keeper->job)
+                            ? UINT64_MAX
+                            : cli_signal_stops_until_ms(number, keeper->ttl_ms);
+    if (until_ms == 0 || until_ms < keeper->withdrawn_until_ms)
         return;
+    keeper->withdrawn_until_ms = until_ms;
     if (!keeper->is_unreachable)
         revoke_lease(keeper, keeper->caller);
 }
 
-/* A shell ignores SIGINT and SIGQUIT for every background job, but a service may handle them. */
-static bool ignores(const struct cli_keeper *keeper, int number) {
-    bool has_service = keeper->job != NULL && !keeper->is_lock;
-    return cli_signal_is_ignored(number) &&
-           !(has_service && (number == SIGINT || number == SIGQUIT));
-}
-
-/* A terminal signals the job directly, except that a hangup goes only to the session's leader. */
-static bool has_reached_job(const siginfo_t *info) {
-    int number = info->si_signo;
-    return info->si_code == SI_KERNEL &&
-           (number == SIGINT || number == SIGQUIT || (number == SIGHUP && getsid(0) != getpid()));
-}
-
-/* SIGWINCH stops Apache, but `docker run` also sends it for a resized terminal. So only a running
- * command may act on the signals that are ignored by default. A terminal signals it directly. */
-static bool is_mere_notice(const struct cli_keeper *keeper, const siginfo_t *info) {
-    bool has_command = keeper->job != NULL && !cli_job_is_lingering(keeper->job);
-    return (info->si_signo == SIGWINCH || info->si_signo == SIGURG) &&
-           (!has_command || info->si_code == SI_KERNEL);
-}
-
-/* Without a job, SIGUSR1 is harmless, unless it comes from the first process of a container or
- * host, which sends a service its stop signal. */
-static bool ends_without_job(const siginfo_t *info) {
-    return info->si_signo != SIGUSR1 || info->si_pid == 1;
-}
-
 static void take_signal(struct cli_keeper *keeper, const siginfo_t *info) {
     int number = info->si_signo;
-    if (ignores(keeper, number) || is_mere_notice(keeper, info))
+    if (cli_signal_is_void(info, keeper->job, !keeper->is_lock))
         return;
-    if (keeper->job != NULL && cli_job_has_ended(keeper->job))
-        finish_job(keeper);
-    if (keeper->job != NULL && !keeper->is_lock)
-        withdraw_if_stopping(keeper, number);
-    if (number == SIGCHLD || (keeper->job == NULL && !ends_without_job(info)))
-        return;
-    if (keeper->job == NULL)
+    if (keeper->job == NULL && cli_signal_ends_wait(info))
         leave(keeper, keeper->caller, 128 + number);
-    if (cli_job_is_lingering(keeper->job))
+    if (keeper->job == NULL)
+        return;
+    if (cli_job_has_ended(keeper->job))
+        finish_job(keeper);
+    if (!keeper->is_lock)
+        withdraw_if_stopping(keeper, number);
+    if (number != SIGCHLD && cli_job_is_lingering(keeper->job))
         keeper->lingering_signal = number;
-    cli_job_signal(keeper->job, has_reached_job(info) ? 0 : number);
+    cli_signal_forward(info, keeper->job);
 }
 
 static void report_lingering(struct cli_keeper *keeper) {
@@ -232,13 +181,9 @@ static uint64_t renew(struct cli_keeper *keeper) {
 
 static void *keep(void *context) {
     struct cli_keeper *keeper = context;
-    const sigset_t set = taken_signals();
     for (uint64_t renew_at_ms = 0;;) {
-        uint64_t left_ms = renew_at_ms - least(clock_ms(), renew_at_ms);
-        struct timespec time = {(time_t)(left_ms / 1000), (long)(left_ms % 1000) * 1000000};
-        siginfo_t info;
-        /* This process sends itself SIGNAL_WAKE, and SIGPIPE if its stderr has no reader. */
-        bool has_signal = sigtimedwait(&set, &info, &time) > 0 && info.si_pid != getpid();
+        siginfo_t info; /* SIGNAL_WAKE only ends the wait */
+        bool has_signal = cli_signals_wait(renew_at_ms - least(clock_ms(), renew_at_ms), &info);
         pthread_mutex_lock(&keeper->lock);
         if (has_signal)
             take_signal(keeper, &info);
@@ -322,7 +267,7 @@ void cli_keeper_start(struct cli_keeper *keeper, struct cli_caller *caller,
     if (keeper->job == NULL) {
         int error = errno;
         cli_error("%s: %s: %s", keeper->command, keeper->program, strerror(error));
-        leave(keeper, caller, error == ENOENT ? 127 : 126);
+        leave(keeper, caller, cli_job_start_status(error));
     }
     pthread_mutex_unlock(&keeper->lock);
 }

@@ -1,18 +1,14 @@
 /* Ties a lease to a job, for `lock`, `elect` and `register`. The keeper's thread renews the lease
  * and forwards signals to the job. When the job has ended, or a signal arrives while there is none,
- * it revokes the lease and exits the process. */
+ * it revokes the lease and exits the process. Call cli_signals_hold() first. */
 #ifndef PHALANX_CLI_KEEPER_H
 #define PHALANX_CLI_KEEPER_H
 
 #include "phalanx/client/caller.h"
 #include "phalanx/line/invocation.h"
-#include "phalanx/shared/process/job.h"
+#include "phalanx/shared/process/signals.h"
 
 struct cli_keeper;
-
-/* Hold the signals back until there is a keeper; before any other thread is started. Returns those
- * that were held back before, for the job. */
-sigset_t cli_keeper_hold_signals(void);
 
 /* -ttl, or its default. */
 uint64_t cli_keeper_ttl_ms(const struct cli_flags *flags, bool is_lock);

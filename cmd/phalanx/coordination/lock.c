@@ -259,7 +259,7 @@ static enum cli_exit run(const struct cli_invocation *invocation, const char *va
         return cli_caller_run(invocation->flags, observe, &place);
     place.value = bytes_of(value, strlen(value));
     place.command = invocation->argument_count > taken ? invocation->arguments + taken : NULL;
-    place.signals = cli_keeper_hold_signals();
+    place.signals = cli_signals_hold();
     return cli_caller_run(invocation->flags, run_place, &place);
 }
 

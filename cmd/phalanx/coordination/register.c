@@ -154,7 +154,7 @@ enum cli_exit cli_run_register(const struct cli_invocation *invocation) {
     if (invocation->flags->dashes_at > 1 && invocation->flags->dashes_at != 3)
         return CLI_USAGE("register: give exactly KEY and VALUE before --");
     struct registration r = {.invocation = invocation,
-                             .job = {words + 2, .blocked = cli_keeper_hold_signals()},
+                             .job = {words + 2, .blocked = cli_signals_hold()},
                              .put = {.key = bytes_of_text(words[0]),
                                      .value = bytes_of_text(words[1])}};
     return cli_caller_run(invocation->flags, run, &r);

@@ -53,6 +53,7 @@ static int spawn(const struct cli_job_options *options, pid_t *ret_command) {
     CHECK(posix_spawnattr_init(&attributes) == 0);
     CHECK(posix_spawnattr_setsigmask(&attributes, &options->blocked) == 0);
     CHECK(posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK) == 0);
+    environ = (char **)options->environment; /* its PATH finds the command */
     return posix_spawnp(ret_command, options->words[0], NULL, &attributes,
                         (char *const *)options->words, options->environment);
 }
@@ -177,6 +178,10 @@ struct cli_job *cli_job_start(const struct cli_job_options *options) {
     (void)cli_job_finish(job);
     errno = error;
     return NULL;
+}
+
+int cli_job_start_status(int error) {
+    return error == ENOENT ? 127 : 126;
 }
 
 void cli_job_set_deadline(struct cli_job *job, uint64_t kill_at_ms) {

@@ -42,6 +42,9 @@ char **cli_environment_new(char *const *variables, size_t variable_count);
  * says why. */
 struct cli_job *cli_job_start(const struct cli_job_options *options);
 
+/* The exit status that a shell has after that errno. */
+int cli_job_start_status(int error);
+
 void cli_job_set_deadline(struct cli_job *job, uint64_t kill_at_ms);
 
 /* Signals only the command, which may want to stop its workers in order. After any signal the job
