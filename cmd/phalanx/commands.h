@@ -47,6 +47,7 @@ enum cli_exit cli_run_cp(const struct cli_invocation *invocation);
 enum cli_exit cli_run_mv(const struct cli_invocation *invocation);
 enum cli_exit cli_run_env(const struct cli_invocation *invocation);
 enum cli_exit cli_run_push(const struct cli_invocation *invocation);
+enum cli_exit cli_run_run(const struct cli_invocation *invocation);
 enum cli_exit cli_run_mirror(const struct cli_invocation *invocation);
 enum cli_exit cli_run_mirrors(const struct cli_invocation *invocation);
 enum cli_exit cli_run_register(const struct cli_invocation *invocation);

@@ -22,6 +22,7 @@ static const struct {
     {"cp", "shop/staging shop/prod -delete -dry-run -diff"},
     {"mv", "shop/test shop/staging"},
     {"env", "shop/base shop/prod -- ./shop"},
+    {"run", "shop/prod -check 'curl -fs localhost:8000' -- ./shop"},
     {"push", "./config config/ -delete -wait 2m -hosts web-1,web-2"},
     {"mirror", "shop/ /etc/shop -report -exec 'systemctl restart shop && curl -fsS localhost'"},
     {"mirrors", "shop/ -hosts web-1,web-2"},

@@ -19,7 +19,7 @@ static const struct {
 } groups[] = {
     {"keys", "Keys", " put get ls edit delete scan watch txn du "},
     {"changes", "Past changes", " log history undo "},
-    {"config", "Configuration", " diff cp mv env push mirror mirrors "},
+    {"config", "Configuration", " diff cp mv env run push mirror mirrors "},
     {"coordination", "Service discovery, locks and leases", " register lock locks elect lease "},
     {"monitoring", "Monitoring", " health doctor status top clients dashboard "},
     {"maintenance", "Maintenance", " ok-to-stop compact defrag "},
@@ -34,7 +34,7 @@ static const struct {
 
 /* What `phalanx help` lists. */
 #define EVERYDAY_WORDS \
-    " put get ls edit delete log undo diff cp mv env push mirror dashboard invite whoami "
+    " put get ls edit delete log undo diff cp mv env run push mirror dashboard invite whoami "
 
 static void print_flags(const char *title, const struct cli_command *command, cli_flag_set shown) {
     for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;

@@ -198,6 +198,10 @@ bool cli_caller_is_backing_off(struct cli_caller *caller) {
            !cli_login_reload(&caller->login);
 }
 
+bool cli_caller_is_refused(const struct cli_caller *caller) {
+    return cli_refusal_stands(&caller->refusal);
+}
+
 void cli_caller_back_off(struct cli_caller *caller) {
     do
         (void)poll(NULL, 0, PAUSE_MS);

@@ -91,6 +91,9 @@ bool cli_caller_was_retried(const struct cli_caller *caller);
 bool cli_caller_is_backing_off(struct cli_caller *caller);
 void cli_caller_back_off(struct cli_caller *caller);
 
+/* Whether the last failure was a refusal, as of a credential or a permission, and no outage. */
+bool cli_caller_is_refused(const struct cli_caller *caller);
+
 /* Whether it has a token, and no password to replace that with. */
 bool cli_caller_has_only_token(const struct cli_caller *caller);
 

@@ -173,8 +173,9 @@ static enum cli_member_choice member_choice_of(const struct cli_command *command
 static void add_arguments(struct cli_offers *offers, struct line *line) {
     const struct cli_command *command = line->command;
     size_t position = line->count - line->named;
-    /* The first argument of `env` is repeated until the dashes. */
-    const struct bytes name = placeholder_of(command, command->run == cli_run_env ? 0 : position);
+    /* The first argument of `env` and `run` is repeated until the dashes. */
+    bool is_repeated = command->run == cli_run_env || command->run == cli_run_run;
+    const struct bytes name = placeholder_of(command, is_repeated ? 0 : position);
     bool is_job = line->has_dashes && strstr(command->arguments, "CMD") != NULL;
     offers->wants_files = is_job || (names_file(name) && offers->count == 0);
     if (offers->wants_files || name.len == 0)

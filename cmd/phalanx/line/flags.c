@@ -222,19 +222,23 @@ static const char *set_since(struct cli_flags *flags, const char *text) {
     return parse_past(text, &flags->since_at_ms);
 }
 
-static const char *add_path_grant(struct cli_flags *flags, const char *text, bool may_write) {
+static const char *add_path_grant(struct cli_flags *flags, struct cli_path_grant grant) {
     if (flags->path_grant_count == CLI_PATH_GRANTS_MAX)
         return "given at most 32 times; `phalanx role grant` adds more";
-    flags->path_grants[flags->path_grant_count++] = (struct cli_path_grant){text, may_write};
-    return text[0] != '\0' ? NULL : "a key or a folder, and not empty";
+    flags->path_grants[flags->path_grant_count++] = grant;
+    return grant.path[0] != '\0' ? NULL : "a key or a folder, and not empty";
 }
 
 static const char *set_read(struct cli_flags *flags, const char *text) {
-    return add_path_grant(flags, text, false);
+    return add_path_grant(flags, (struct cli_path_grant){.path = text});
 }
 
 static const char *set_write(struct cli_flags *flags, const char *text) {
-    return add_path_grant(flags, text, true);
+    return add_path_grant(flags, (struct cli_path_grant){text, .may_write = true});
+}
+
+static const char *set_run(struct cli_flags *flags, const char *text) {
+    return add_path_grant(flags, (struct cli_path_grant){text, .may_report = true});
 }
 
 static const char *set_cluster(struct cli_flags *flags, const char *text) {
@@ -440,6 +444,9 @@ static const struct {
     [CLI_FLAG_REPORT] = {{"report", NULL, NULL,
                           "report this host's state to `push -wait` and `mirrors`"},
                          SWITCH(reports)},
+    [CLI_FLAG_ROLLING] = {{"rolling", NULL, NULL,
+                           "with -report: take turns with the other hosts, as `run` does"},
+                          SWITCH(is_rolling)},
     [CLI_FLAG_HOSTNAME] = {{"hostname", "NAME", NULL,
                             "with -report: use this name; default: the host name"},
                            TEXT(host_name, "a name")},
@@ -483,6 +490,8 @@ static const struct {
     [CLI_FLAG_WRITE] = {{"write", "X", NULL,
                          "may read and write this key or folder; can be repeated"},
                         .set = set_write},
+    [CLI_FLAG_RUN] = {{"run", "X", NULL, "may read X, and report for `run X` or `mirror -report`"},
+                      .set = set_run},
     [CLI_FLAG_HELP] = {{"help", NULL, NULL, "print this help"}, SWITCH(wants_help)},
     [CLI_FLAG_VERSION] = {{"version", NULL, NULL, "print the program's version"},
                           SWITCH(wants_version)},

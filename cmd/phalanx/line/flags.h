@@ -73,6 +73,7 @@ enum cli_flag {
     CLI_FLAG_CHECK,
     CLI_FLAG_ONCE,
     CLI_FLAG_REPORT,
+    CLI_FLAG_ROLLING,
     CLI_FLAG_HOSTNAME,
     CLI_FLAG_HOSTS,
     CLI_FLAG_SPLIT,
@@ -89,6 +90,7 @@ enum cli_flag {
     CLI_FLAG_SINCE,
     CLI_FLAG_READ,
     CLI_FLAG_WRITE,
+    CLI_FLAG_RUN,
     CLI_FLAG_HELP,
     CLI_FLAG_VERSION,
     CLI_FLAG_COUNT,
@@ -110,10 +112,11 @@ _Static_assert(CLI_FLAG_COUNT <= 128, "a set of flags has 128 bits");
  * frees the result. Any thread may call it. */
 typedef char *cli_user_reader(const char *user);
 
-/* One -read or -write of `invite`. */
+/* One -read, -write or -run of `invite`. */
 struct cli_path_grant {
     const char *path;
     bool may_write;
+    bool may_report; /* and take turns */
 };
 #define CLI_PATH_GRANTS_MAX ((size_t)32)
 
@@ -187,6 +190,7 @@ struct cli_flags {
     const char *check; /* a shell command; NULL: none */
     bool is_once;
     bool reports;
+    bool is_rolling;
     const char *host_name;  /* NULL: not given */
     int64_t hosts_min;      /* when given: the number, or how many names there are */
     const char *host_names; /* separated by commas; NULL: -hosts gave none */

@@ -221,8 +221,9 @@ struct rpc_watch_request {
     bool may_be_stale;
     /* The rest is for etcd's API only. */
     bool omits_puts;
-    bool omits_previous;    /* the history comes without the values that were replaced */
-    struct bytes extra_key; /* is watched too, with responses of its own; empty: none */
+    bool omits_previous;               /* the history comes without the values that were replaced */
+    const struct kv_span *extra_spans; /* are watched too, each with responses of its own */
+    size_t extra_count;
 };
 typedef enum status rpc_watch_sink(void *context, const struct kv_event *events, size_t count,
                                    int64_t revision);

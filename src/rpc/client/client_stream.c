@@ -21,7 +21,8 @@ struct transfer {
     taker *take;
     enum status (*idle)(struct transfer *t); /* while no message comes; likewise. NULL: nothing */
     grpc_call *call;
-    grpc_slice second; /* a borrowed request that follows the first; empty: none */
+    /* Encodes a request that follows the first; empty: there is no more. NULL: there is none. */
+    grpc_slice (*next_request)(struct transfer *t);
     struct rpc__call_end end;
     grpc_byte_buffer *message; /* the newest received; NULL: the stream has ended */
     bool is_resumable;         /* a watch, which its caller continues on a new connection */
@@ -64,11 +65,11 @@ static void start_call(struct transfer *t, grpc_slice body) {
 }
 
 static void finish_sending(struct transfer *t, bool is_sent) {
-    grpc_slice second = t->second;
-    t->second = grpc_empty_slice();
+    grpc_slice next = is_sent && t->next_request ? t->next_request(t) : grpc_empty_slice();
     t->is_sending = false;
-    if (is_sent && !GRPC_SLICE_IS_EMPTY(second))
-        send_request(t, second);
+    if (!GRPC_SLICE_IS_EMPTY(next))
+        send_request(t, next);
+    grpc_slice_unref(next);
 }
 
 static void ask_for_message(struct transfer *t) {
@@ -239,6 +240,8 @@ struct etcd_watch {
     struct transfer transfer;
     rpc_watch_sink *sink;
     void *context;
+    const struct rpc_watch_request *request;
+    size_t sent_count;           /* of the requests after the first */
     struct rpc_outcome *outcome; /* set if the server has cancelled the watch */
     bool is_cancelled;
     int64_t compact_revision; /* why it was cancelled */
@@ -276,11 +279,13 @@ static enum status tell_idle(struct transfer *t) {
     return watch->sink(watch->context, NULL, 0, 0);
 }
 
-static grpc_slice encode_second(const struct rpc_watch_request *request, bool is_of_history) {
-    const struct rpc_watch_request extra = {request->extra_key, .from = request->from};
-    if (is_of_history)
-        return rpc__etcd_encode_progress_request();
-    return extra.key.len > 0 ? rpc__etcd_encode_watch(&extra, false) : grpc_empty_slice();
+static grpc_slice next_watch_request(struct transfer *t) {
+    struct etcd_watch *watch = CONTAINER_OF(t, struct etcd_watch, transfer);
+    size_t index = watch->sent_count++;
+    if (!t->is_resumable) /* it reads the history */
+        return index == 0 ? rpc__etcd_encode_progress_request() : grpc_empty_slice();
+    return index < watch->request->extra_count ? rpc__etcd_encode_extra_watch(watch->request, index)
+                                               : grpc_empty_slice();
 }
 
 static int64_t watch_etcd(struct rpc_client *client, const struct rpc_watch_request *request,
@@ -290,13 +295,13 @@ static int64_t watch_etcd(struct rpc_client *client, const struct rpc_watch_requ
     struct etcd_watch watch = {.transfer = {.take = take_etcd_changes, .idle = tell_idle},
                                .sink = sink,
                                .context = context,
+                               .request = request,
                                .outcome = &cancelled};
     watch.transfer.is_resumable = !is_of_history;
     watch.transfer.stays_open = true;
-    const grpc_slice second = watch.transfer.second = encode_second(request, is_of_history);
+    watch.transfer.next_request = next_watch_request;
     call(client, "/etcdserverpb.Watch/Watch", rpc__etcd_encode_watch(request, is_of_history),
          &watch.transfer, timeout_ms, UINT64_MAX, ret_outcome);
-    grpc_slice_unref(second);
     if (watch.is_cancelled)
         *ret_outcome = cancelled;
     else if (watch.has_progress)

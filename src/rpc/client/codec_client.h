@@ -55,6 +55,7 @@ struct rpc__etcd_changes {
     struct bytes reason;      /* that, as text */
 };
 grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *request, bool is_of_history);
+grpc_slice rpc__etcd_encode_extra_watch(const struct rpc_watch_request *request, size_t index);
 grpc_slice rpc__etcd_encode_progress_request(void);
 MUST_USE enum status rpc__etcd_decode_changes(struct rpc__memory *memory, struct bytes body,
                                               struct rpc__etcd_changes *ret_changes);

@@ -350,14 +350,16 @@ enum status rpc__etcd_client_decode(struct rpc__memory *memory, struct bytes bod
 
 /* ---- Watches --------------------------------------------------------------------------------- */
 
-grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from, bool is_of_history) {
+/* `extra` replaces the request's own key; NULL: it does not. */
+static grpc_slice encode_watch(const struct rpc_watch_request *from, const struct kv_span *extra,
+                               bool is_of_history) {
     struct rpc__map m;
     etcdserverpb_WatchRequest *request = RPC__MAP_NEW_OF(&m, etcdserverpb_WatchRequest);
     etcdserverpb_WatchCreateRequest *create =
         etcdserverpb_WatchRequest_mutable_create_request(request, m.arena);
     uint8_t *memory = rpc__array_new(m.arena, from->key.len, 1);
-    struct kv_span span = {.key = from->key};
-    if (from->is_prefix)
+    struct kv_span span = extra != NULL ? *extra : (struct kv_span){.key = from->key};
+    if (from->is_prefix && extra == NULL)
         span = kv_prefix_span(from->key, memory);
     CHECK(create != NULL);
     etcdserverpb_WatchCreateRequest_set_key(create, rpc__view_of(span.key));
@@ -370,6 +372,14 @@ grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from, bool is_
                                                           etcdserverpb_WatchCreateRequest_NOPUT,
                                                           m.arena));
     return rpc__map_encode_in_place(&m);
+}
+
+grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *request, bool is_of_history) {
+    return encode_watch(request, NULL, is_of_history);
+}
+
+grpc_slice rpc__etcd_encode_extra_watch(const struct rpc_watch_request *request, size_t index) {
+    return encode_watch(request, &request->extra_spans[index], false);
 }
 
 grpc_slice rpc__etcd_encode_progress_request(void) {

@@ -1,15 +1,12 @@
 #include "phalanx/config/mirror/read.h"
 
 #include "base/prefix.h"
-#include "os/clock.h"
 #include "phalanx/client/pager.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/mirrors/last_delete.h"
 
 /* Beyond this many changes, the whole prefix is read. */
 #define CHANGES_MAX 256
-
-/* etcd may never announce the end of a history, so the search also ends after this much silence. */
-#define HISTORY_SILENCE_MS 2000
 
 static bool is_same_cluster(const struct mirror_reader *r, const struct kv_response *response) {
     return response->cluster_id == r->source.cluster_id && response->revision >= r->source.revision;
@@ -33,47 +30,15 @@ static void count_key(struct mirror_reader *r, struct bytes key, int64_t differe
         r->folder_key_count += difference;
 }
 
-/* ---- The last delete, which only the history shows ------------------------------------------- */
-
 static void note_change(struct mirror_source *source, int64_t revision) {
     if (revision > source->last_change && revision <= source->revision)
         source->last_change = revision;
 }
 
-struct search {
-    struct mirror_source *source;
-    struct rpc_watch_request request;
-    uint64_t heard_at_ms;
-};
-
-static enum status take_deletes(void *context, const struct kv_event *events, size_t count,
-                                int64_t revision) {
-    struct search *s = context;
-    if (revision != 0 || s->heard_at_ms == 0)
-        s->heard_at_ms = clock_ms();
-    for (size_t i = 0; i < count; i++)
-        note_change(s->source, events[i].item.mod_revision);
-    bool is_done = s->source->last_change == s->source->revision ||
-                   clock_ms() >= s->heard_at_ms + HISTORY_SILENCE_MS;
-    return is_done ? STATUS_ABORTED : STATUS_OK;
-}
-
-/* A failure only leaves an earlier revision in the messages, so it does not hold up the update. */
-static void attempt_search(void *context, struct rpc_client *client, uint64_t timeout_ms,
-                           struct rpc_outcome *ret_outcome) {
-    struct search *s = context;
-    s->request.from =
-        rpc_client_history(client, &s->request, timeout_ms, take_deletes, s, ret_outcome);
-    if (s->request.from != 0) /* the history is compacted up to there */
-        (void)rpc_client_history(client, &s->request, timeout_ms, take_deletes, s, ret_outcome);
-    ret_outcome->code = RPC_OK;
-}
-
 static void find_last_delete(struct mirror_reader *r, int64_t after) {
     after = after > r->source.last_change ? after : r->source.last_change;
-    struct search s = {&r->source, .request = {r->prefix, true, after + 1, .omits_puts = true}};
-    if (after < r->source.revision)
-        (void)cli_caller_read(r->caller, "mirror", false, attempt_search, &s);
+    note_change(&r->source,
+                mirror_find_last_delete(r->caller, "mirror", r->prefix, after, r->source.revision));
 }
 
 /* ---- All keys -------------------------------------------------------------------------------- */
@@ -108,17 +73,18 @@ static enum cli_exit read_pages(struct mirror_reader *r, struct scan *scan) {
         return end;
     scan->previous_revision = is_same_cluster(r, page) ? r->source.revision : 0;
     r->is_continuous &= is_same_cluster(r, page) && page->term == r->term;
-    r->source = (struct mirror_source){page->cluster_id, .revision = page->revision};
+    r->source =
+        (struct mirror_source){page->cluster_id, .revision = scan->pager.request.range.revision};
     r->term = page->term;
     r->size = 0;
     r->key_count = r->folder_key_count = 0;
     return stage_pages(r, scan);
 }
 
-enum cli_exit mirror_read_all(struct mirror_reader *r) {
+enum cli_exit mirror_read_all(struct mirror_reader *r, int64_t revision) {
     const struct mirror_reader before = *r;
     struct scan scan = {.is_staged = true};
-    cli_pager_init(&scan.pager, r->caller, "mirror", &r->span, 0);
+    cli_pager_init(&scan.pager, r->caller, "mirror", &r->span, revision);
     enum cli_exit end = read_pages(r, &scan);
     cli_pager_close(&scan.pager);
     if (end != CLI_EXIT_OK) {
@@ -192,9 +158,12 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
 static void attempt_watch(void *context, struct rpc_client *client, uint64_t timeout_ms,
                           struct rpc_outcome *ret_outcome) {
     struct watch *w = context;
-    const struct rpc_watch_request request = {w->reader.prefix, true,
-                                              .from = w->reader.source.revision + 1,
-                                              .extra_key = w->report_key};
+    struct kv_span spans[1 + MIRROR_TURNS_SPANS_PER_FOLDER] = {{.key = w->report_key}};
+    struct rpc_watch_request request = {w->reader.prefix, true,
+                                        .from = w->reader.source.revision + 1, .extra_spans = spans,
+                                        .extra_count = w->report_key.len > 0};
+    if (w->reader.turns != NULL)
+        request.extra_count += mirror_turns_spans(w->reader.turns, spans + request.extra_count);
     /* A new connection may lead to a restored cluster, so the keys are read again first. */
     if (cli_caller_dialed_at_ms(w->reader.caller) != w->dialed_at_ms) {
         *ret_outcome = (struct rpc_outcome){.code = RPC_OK};

@@ -4,12 +4,13 @@
 
 #include "phalanx/client/wait.h"
 #include "phalanx/config/mirror/source.h"
-#include "phalanx/shared/mirrors/reporter.h"
+#include "phalanx/shared/mirrors/turns.h"
 
 struct mirror_reader {
     struct cli_caller *caller;
     struct mirror_tree *tree;
     struct mirror_reporter *reporter; /* whose key is watched too; NULL: none */
+    const struct mirror_turns *turns; /* whose keys are watched too; NULL: none */
     struct bytes prefix;              /* of the mirrored keys */
     struct kv_span span;              /* of that prefix */
     struct bytes folder;              /* the prefix, with a final slash */
@@ -24,8 +25,8 @@ struct mirror_reader {
 };
 
 /* These fail as cli_caller_etcd(). A compaction can overtake the read: RPC_OUT_OF_RANGE. If only
- * the staging fails, the source and the counts are still valid. */
-enum cli_exit mirror_read_all(struct mirror_reader *reader);
+ * the staging fails, the source and the counts are still valid. Revision 0 is the newest. */
+enum cli_exit mirror_read_all(struct mirror_reader *reader, int64_t revision);
 
 /* Adds the time of the oldest revision to the source. The server scans its history for that. */
 enum cli_exit mirror_read_age(struct mirror_reader *reader);

@@ -9,10 +9,11 @@
 #include <unistd.h>
 
 #define FILE_NAME ".source"
-#define FORMAT "%" PRIx64 " %" PRId64 " %" PRIx64 " %" PRIu64 " %" PRId64 " %" PRId64 "\n"
-#define FIELD_COUNT 6
+#define FORMAT \
+    "%" PRIx64 " %" PRId64 " %" PRIx64 " %" PRIu64 " %" PRId64 " %" PRId64 " keys=%" PRId64 "\n"
+#define FIELD_COUNT_MIN 6                                  /* 3.0 has stored no number of keys */
 #define KEY_FORMAT "%" PRIx64 " %" PRId64 " %" PRIx64 "\n" /* a line for each of the oldest keys */
-#define FILE_BYTES_MAX (128 + 64 * MIRROR_OLDEST_KEYS_MAX)
+#define FILE_BYTES_MAX (160 + 64 * MIRROR_OLDEST_KEYS_MAX)
 #define ACCEPT_FORMAT ".accept-%016" PRIx64
 
 /* The revision of a cluster's first write. */
@@ -21,7 +22,7 @@
 static struct mirror_source parse(const char *text) {
     struct mirror_source s = {0};
     if (sscanf(text, FORMAT, &s.cluster_id, &s.mod_revision, &s.oldest[0].identity, &s.first_at_ms,
-               &s.first_revision, &s.last_change) != FIELD_COUNT)
+               &s.first_revision, &s.last_change, &s.key_count) < FIELD_COUNT_MIN)
         return (struct mirror_source){0};
     for (size_t i = 0; i < MIRROR_OLDEST_KEYS_MAX && (text = strchr(text + 1, '\n')); i++) {
         struct mirror_key key = {0};
@@ -44,8 +45,9 @@ struct mirror_source mirror_source_load(const struct mirror_tree *tree) {
 
 void mirror_source_save(const struct mirror_tree *tree, const struct mirror_source *s) {
     char text[FILE_BYTES_MAX];
-    int len = snprintf(text, sizeof text, FORMAT, s->cluster_id, s->mod_revision,
-                       s->oldest[0].identity, s->first_at_ms, s->first_revision, s->last_change);
+    int len =
+        snprintf(text, sizeof text, FORMAT, s->cluster_id, s->mod_revision, s->oldest[0].identity,
+                 s->first_at_ms, s->first_revision, s->last_change, s->key_count);
     for (size_t i = 0; i < MIRROR_OLDEST_KEYS_MAX && s->oldest[i].identity != 0; i++)
         len += snprintf(text + len, sizeof text - (size_t)len, KEY_FORMAT, s->oldest[i].identity,
                         s->oldest[i].mod_revision, s->oldest[i].value_hash);
@@ -80,6 +82,7 @@ void mirror_source_add(struct mirror_source *now, const struct mirror_source *kn
     }
     if (item->mod_revision > now->mod_revision)
         now->mod_revision = item->mod_revision;
+    now->key_count++;
     keep_if_old(now->oldest, item, identity);
 }
 

@@ -23,6 +23,7 @@ struct mirror_source {
     uint64_t first_at_ms;   /* the time of the oldest revision that is not compacted */
     int64_t first_revision; /* the one that was written at `first_at_ms` */
     int64_t last_change;    /* the revision of the last put or delete under the prefix */
+    int64_t key_count;      /* at the last full read */
     struct mirror_key oldest[MIRROR_OLDEST_KEYS_MAX]; /* in the order of their creation */
     /* Not stored: */
     int64_t revision;   /* of the store */

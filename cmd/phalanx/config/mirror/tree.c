@@ -56,14 +56,9 @@ static bool roll_back(struct mirror_tree *tree) {
 /* ---- Opening --------------------------------------------------------------------------------- */
 
 bool mirror_tree_open(struct mirror_tree *tree, const char *path, const char *prefix) {
-    char part[PATH_MAX], *name = tree->state_name;
+    char *name = tree->state_name;
     *tree = (struct mirror_tree){.path = path, .prefix = prefix, .state = -1};
-    for (size_t len = 1; len <= strlen(path); len++) {
-        (void)snprintf(part, sizeof part, "%.*s", (int)len, path);
-        if ((path[len] == '/' || path[len] == '\0') && mkdir(part, 0777) != 0 && errno != EEXIST)
-            break;
-    }
-    int error = errno;
+    int error = mirror_create_directories(path, 0777) ? ENOENT : errno;
     tree->root = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (tree->root < 0) {
         errno = errno == ENOENT ? error : errno;
@@ -290,14 +285,14 @@ void mirror_tree_set_loaded(struct mirror_tree *tree, const char *command) {
     (void)mirror_file_replace(tree->state, LOADED_NAME, bytes_of(&hash, sizeof hash));
 }
 
-static void require_reload(struct mirror_tree *tree) {
+void mirror_tree_require_reload(struct mirror_tree *tree) {
     tree->is_loaded = false;
     (void)unlinkat(tree->state, LOADED_NAME, 0);
 }
 
 static void announce_change(struct mirror_tree *tree) {
     if (!tree->has_changed && !tree->is_trial)
-        require_reload(tree);
+        mirror_tree_require_reload(tree);
     tree->has_changed = true;
 }
 
@@ -435,7 +430,7 @@ static void move(struct mirror_manifest *to, struct mirror_manifest *from) {
 
 bool mirror_tree_accept(struct mirror_tree *tree) {
     if (tree->has_changed)
-        require_reload(tree);
+        mirror_tree_require_reload(tree);
     if (tree->is_trial &&
         !(own_added(tree) && (mirror_rollback_end(tree->root, tree->state, true) ||
                               fail(tree, "write", tree->state_name))))

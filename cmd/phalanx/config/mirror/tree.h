@@ -66,8 +66,10 @@ bool mirror_tree_apply(struct mirror_tree *tree, bool is_trial);
 bool mirror_tree_accept(struct mirror_tree *tree);
 bool mirror_tree_end(struct mirror_tree *tree);
 
-/* Whether this command has succeeded since the files last changed, and the record that it has. */
+/* Whether this command has succeeded since the files last changed, the record that it has, and the
+ * end of that record. */
 bool mirror_tree_was_loaded(const struct mirror_tree *tree, const char *command);
 void mirror_tree_set_loaded(struct mirror_tree *tree, const char *command);
+void mirror_tree_require_reload(struct mirror_tree *tree);
 
 #endif

@@ -30,6 +30,9 @@ static void explain_stored_failure(const struct push_rollout *r, const struct mi
                       r->command);
         cli_print_shell_word(stderr, bytes_of_text(report->rejection_file));
         (void)fputc('\n', stderr);
+    } else if (is_rejection && report->group != 0) {
+        cli_error("%s: for a new attempt, change a key, or put one again with `phalanx put`",
+                  r->command);
     } else {
         cli_error("%s: the mirror retries by itself; to retry now, change a file, or restart "
                   "the mirror",
@@ -46,8 +49,20 @@ static void print_json(const struct push_rollout *r, const struct mirror_host *h
     cli_json_end(&json);
 }
 
-void push_print_verdict(const struct push_rollout *r, const struct mirror_host *host) {
+/* The reason of a host that takes turns is usually one short line. */
+static void print_report(const struct mirror_report *report) {
     char phrase[MIRROR_PHRASE_BYTES];
+    const char *output = report->output.text;
+    bool is_one_line = report->group != 0 && output[0] != '\0' && strchr(output, '\n') == NULL;
+    printf("%s%s", mirror_report_phrase(report, phrase), is_one_line ? " | " : "");
+    if (is_one_line)
+        cli_print_escaped(stdout, bytes_of_text(output));
+    putchar('\n');
+    if (!is_one_line)
+        mirror_report_print_output(report);
+}
+
+void push_print_verdict(const struct push_rollout *r, const struct mirror_host *host) {
     if (r->flags->is_json) {
         print_json(r, host);
         return;
@@ -59,9 +74,8 @@ void push_print_verdict(const struct push_rollout *r, const struct mirror_host *
         putchar(')');
     }
     printf(": %s", host->verdict == MIRROR_PENDING ? "no verdict in time; its last report: " : "");
-    puts(mirror_report_phrase(&host->report, phrase));
-    mirror_report_print_output(&host->report);
-    if (host->verdict != MIRROR_LOADED && is_stored(r, host))
+    print_report(&host->report);
+    if (host->verdict != MIRROR_LOADED && is_stored(r, host) && !host->report.rejected_by[0])
         explain_stored_failure(r, host);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/prefix.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -32,4 +33,14 @@ int mirror_parent_open(int root, const char *name) {
         parent = next;
     }
     return parent;
+}
+
+bool mirror_create_directories(const char *path, mode_t mode) {
+    char part[PATH_MAX];
+    for (size_t len = 1; len <= strlen(path); len++) {
+        (void)snprintf(part, sizeof part, "%.*s", (int)len, path);
+        if ((path[len] == '/' || path[len] == '\0') && mkdir(part, mode) != 0 && errno != EEXIST)
+            return false;
+    }
+    return true;
 }

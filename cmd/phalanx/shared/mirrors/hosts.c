@@ -13,6 +13,18 @@ static const struct mirror_report unleased = {
     .output = {
         "the report has no lease, so no mirror keeps it; delete its key under " MIRROR_REPORTS}};
 
+static bool is_report(struct bytes key) {
+    return memmem(key.data, key.len, "/" MIRROR_TURNS, strlen("/" MIRROR_TURNS)) == NULL;
+}
+
+static enum cli_exit next_report(struct cli_pager *pager, const struct kv_item **ret_item) {
+    enum cli_exit end;
+    do
+        end = cli_pager_next(pager, ret_item);
+    while (end == CLI_EXIT_OK && *ret_item != NULL && !is_report((*ret_item)->key));
+    return end;
+}
+
 static void insert(struct mirror_hosts *all, size_t at, struct bytes key) {
     const size_t slot_bytes = sizeof(struct mirror_host *), root_len = strlen(MIRROR_REPORTS);
     struct mirror_host *host = arena_take(&all->arena, sizeof *host);
@@ -34,7 +46,7 @@ static void insert(struct mirror_hosts *all, size_t at, struct bytes key) {
 static enum cli_exit merge(struct mirror_hosts *all, struct cli_pager *pager) {
     for (size_t at = 0;; at++) {
         const struct kv_item *item = NULL;
-        enum cli_exit end = cli_pager_next(pager, &item);
+        enum cli_exit end = next_report(pager, &item);
         if (end != CLI_EXIT_OK)
             return end;
         while (at < all->count && (!item || bytes_compare(all->hosts[at]->key, item->key) < 0))

@@ -35,11 +35,11 @@ static bool take_number(struct json_object *object, const char *name, int64_t *r
     return true;
 }
 
-/* `push` prints the path inside a command, where control characters cannot be escaped. */
-static void take_path(struct json_object *object, const char *name,
-                      char ret_path[static PATH_MAX]) {
-    (void)snprintf(ret_path, PATH_MAX, "%s", text_field(object, name));
-    for (char *c = ret_path; *c != '\0'; c++)
+/* For text that `push` prints unescaped, such as a path inside a command. */
+static void take_printable(struct json_object *object, const char *name, char *ret_text,
+                           size_t size) {
+    (void)snprintf(ret_text, size, "%s", text_field(object, name));
+    for (char *c = ret_text; *c != '\0'; c++)
         if (iscntrl((unsigned char)*c))
             *c = '?';
 }
@@ -53,7 +53,9 @@ static bool take_fields(struct json_object *object, struct mirror_report *report
     cli_tail_add_line(&report->output, text_field(object, "output"));
     report->verdict_at_ms = json_object_get_uint64(json_object_object_get(object, "verdict_at_ms"));
     report->is_stored = json_object_get_boolean(json_object_object_get(object, "stored"));
-    take_path(object, "rejection_file", report->rejection_file);
+    take_printable(object, "rejection_file", report->rejection_file, PATH_MAX);
+    report->group = strtoull(text_field(object, "group"), NULL, 16);
+    take_printable(object, "rejected_by", report->rejected_by, MIRROR_HOST_NAME_BYTES);
     return report->state != MIRROR_UNKNOWN && take_number(object, "revision", &report->revision) &&
            take_number(object, "target_revision", &report->target_revision) &&
            take_number(object, "keys", &report->key_count);

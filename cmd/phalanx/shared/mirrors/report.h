@@ -11,12 +11,17 @@
 
 #define MIRROR_REPORTS ".phalanx-mirrors/"
 
+/* Among the reports of a folder, this subfolder has the keys of turns.h, which are no reports. */
+#define MIRROR_TURNS ".phalanx-mirror-turns/"
+
+#define MIRROR_HOST_NAME_BYTES 256 /* a longer name is cut in messages */
+
 /* JSON takes up to six bytes for one byte of text. */
-#define MIRROR_REPORT_BYTES_MAX (512 + 6 * (CLI_TAIL_BYTES_MAX + PATH_MAX))
+#define MIRROR_REPORT_BYTES_MAX (512 + 6 * (CLI_TAIL_BYTES_MAX + PATH_MAX + MIRROR_HOST_NAME_BYTES))
 
 enum mirror_state {
     MIRROR_UNKNOWN, /* a reader does not understand the report */
-    MIRROR_PENDING, /* the check or the reload is running */
+    MIRROR_PENDING, /* the check or the reload is running, or the host waits for its turn */
     MIRROR_LOADED,
     MIRROR_REJECTED,
     MIRROR_RELOAD_FAILED,
@@ -41,6 +46,9 @@ struct mirror_report {
     uint64_t verdict_at_ms;        /* when the state began: Unix time on the host; 0: unknown */
     bool is_stored;                /* the state repeats the verdict of an earlier check */
     char rejection_file[PATH_MAX]; /* deleting it causes a new check; empty: there is none */
+    uint64_t group; /* of the hosts that take turns with this one; 0: it takes no turns */
+    char
+        rejected_by[MIRROR_HOST_NAME_BYTES]; /* another host, so this one has not tried; or empty */
 };
 
 const char *mirror_state_name(enum mirror_state state);
@@ -69,7 +77,7 @@ struct mirror_report mirror_report_decode(struct bytes value);
 const char *mirror_report_age(const struct mirror_report *report,
                               char memory[static TEXT_DURATION_BYTES]);
 
-#define MIRROR_PHRASE_BYTES 64
+#define MIRROR_PHRASE_BYTES (64 + MIRROR_HOST_NAME_BYTES)
 
 /* Returns the state in words, such as "loaded revision 57". */
 const char *mirror_report_phrase(const struct mirror_report *report,

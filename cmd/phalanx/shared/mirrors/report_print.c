@@ -41,6 +41,10 @@ void mirror_report_put_fields(const struct mirror_report *report, struct json *j
         json_bool(json, "stored", true);
     if (report->rejection_file[0] != '\0')
         json_text(json, "rejection_file", report->rejection_file);
+    if (report->group != 0)
+        json_hex(json, "group", report->group);
+    if (report->rejected_by[0] != '\0')
+        json_text(json, "rejected_by", report->rejected_by);
 }
 
 struct bytes mirror_report_encode(const struct mirror_report *report,
@@ -66,8 +70,12 @@ const char *mirror_report_phrase(const struct mirror_report *report,
                                  char memory[static MIRROR_PHRASE_BYTES]) {
     if (!states[report->state].has_revision)
         return states[report->state].phrase;
-    (void)snprintf(memory, MIRROR_PHRASE_BYTES, "%s revision %" PRId64,
-                   states[report->state].phrase, report->target_revision);
+    if (report->state == MIRROR_REJECTED && report->rejected_by[0] != '\0')
+        (void)snprintf(memory, MIRROR_PHRASE_BYTES, "not tried, because %s has rejected it",
+                       report->rejected_by);
+    else
+        (void)snprintf(memory, MIRROR_PHRASE_BYTES, "%s revision %" PRId64,
+                       states[report->state].phrase, report->target_revision);
     return memory;
 }
 

@@ -7,8 +7,7 @@
 
 #include <stdatomic.h>
 #include <stdlib.h>
-
-#define COMMAND "mirror: cannot report"
+#include <unistd.h>
 
 /* The 12 s that remain at a renewal cover a failover. */
 #define TTL_S_DEFAULT 15
@@ -16,22 +15,25 @@
 #define RENEWAL_MS_MAX 3000
 
 #define WITHDRAW_MS_MAX 2000
+#define LEASE_WAIT_MS 2000
 
 static const struct mirror_report duplicate = {
     MIRROR_DUPLICATE,
     .output = {"two mirrors of this prefix report under this name; give each its own -hostname"}};
 
 struct mirror_reporter {
+    const char *command;
+    char preface[64]; /* of the messages about failures */
     const char *key;
     int64_t ttl_s;
     pthread_t thread;
     atomic_bool is_watched;
     atomic_bool may_differ;    /* the key or the report may have changed since they were compared */
     _Atomic enum cli_exit end; /* of the last attempt to publish */
+    _Atomic int64_t lease;     /* 0: none */
     /* Only the thread uses these. */
     struct cli_caller *caller;
     enum cli_exit call_end; /* of the last request */
-    int64_t lease;          /* 0: none */
     int64_t rival_lease;    /* of another mirror that has overwritten the key; 0: none */
     bool has_written; /* with this lease. Until then, another lease is that of a predecessor */
     /* The lock protects the rest. */
@@ -39,6 +41,7 @@ struct mirror_reporter {
     pthread_cond_t changed;
     struct mirror_report report;
     bool is_new;
+    bool drops_lease;
     bool is_stopping;
     bool has_stopped;
 };
@@ -49,7 +52,7 @@ static bool call(struct mirror_reporter *r, struct kv_request request, const str
                  struct kv_response *ret_response) {
     if (cli_exit_is_outage(r->end)) /* it is logged already */
         cli_caller_expect(r->caller, cli_caller_code(r->caller));
-    r->call_end = cli_caller_etcd(r->caller, COMMAND, &request, txn, true, ret_response);
+    r->call_end = cli_caller_etcd(r->caller, r->preface, &request, txn, true, ret_response);
     return r->call_end == CLI_EXIT_OK;
 }
 
@@ -63,6 +66,9 @@ static bool keep_lease(struct mirror_reporter *r) {
         return true;
     r->has_written = false;
     r->lease = call(r, grant, NULL, &response) ? response.lease : 0;
+    pthread_mutex_lock(&r->lock);
+    pthread_cond_broadcast(&r->changed);
+    pthread_mutex_unlock(&r->lock);
     return r->lease != 0;
 }
 
@@ -89,7 +95,7 @@ static bool keep_key(struct mirror_reporter *r, const struct mirror_report *repo
     const struct kv_item *item = response.result.item_count > 0 ? response.result.items : NULL;
     bool is_current = item && item->lease != 0 && r->has_written;
     if (is_current && item->lease != r->lease && item->lease != r->rival_lease) {
-        cli_error(COMMAND ": %s: %s", r->key, duplicate.output.text);
+        cli_error("%s: %s: %s", r->preface, r->key, duplicate.output.text);
         r->rival_lease = item->lease;
     }
     const struct bytes value =
@@ -113,7 +119,7 @@ static bool keep_key_if_needed(struct mirror_reporter *r, const struct mirror_re
 static void publish(struct mirror_reporter *r, const struct mirror_report *report) {
     if (keep_lease(r) && forget_stopped_rival(r) && keep_key_if_needed(r, report) &&
         r->end != CLI_EXIT_OK)
-        cli_error("mirror: the report in %s is up to date again", r->key);
+        cli_error("%s: the report in %s is up to date again", r->command, r->key);
     r->end = r->call_end;
 }
 
@@ -138,7 +144,9 @@ static bool wait_for_report(struct mirror_reporter *r, struct mirror_report *ret
     *ret_report = r->report;
     if (r->is_new)
         r->may_differ = true;
-    r->is_new = false;
+    if (r->drops_lease)
+        r->lease = 0;
+    r->is_new = r->drops_lease = false;
     bool is_stopping = r->is_stopping;
     pthread_mutex_unlock(&r->lock);
     return !is_stopping;
@@ -151,15 +159,33 @@ static void *run(void *context) {
             publish(r, &report);
     cli_caller_expect(r->caller, RPC_NOT_FOUND);
     if (r->lease != 0)
-        (void)cli_lease_revoke(r->caller, COMMAND, r->lease); /* otherwise it expires */
+        (void)cli_lease_revoke(r->caller, r->preface, r->lease); /* otherwise it expires */
     raise_flag(r, &r->has_stopped);
     return NULL;
 }
 
-struct mirror_reporter *mirror_reporter_new(const struct cli_caller *caller,
+bool mirror_reporter_choose_key(const char *command, const struct cli_flags *flags,
+                                const char *prefix, char ret_key[static KEY_BYTES_MAX + 1]) {
+    char own_name[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(own_name, HOST_NAME_MAX); /* an empty name is refused below */
+    const char *host = flags->host_name ? flags->host_name : own_name;
+    if (host[0] == '\0' || strchr(host, '/'))
+        cli_error("%s: a report needs a host name without a slash; give one with -hostname",
+                  command);
+    else if (!mirror_report_key(prefix, host, ret_key))
+        cli_error("%s: the key " MIRROR_REPORTS "PREFIX/HOST must have at most %zu bytes", command,
+                  KEY_BYTES_MAX);
+    else
+        return true;
+    return false;
+}
+
+struct mirror_reporter *mirror_reporter_new(const struct cli_caller *caller, const char *command,
                                             const struct cli_flags *flags, const char *key) {
     struct mirror_reporter *r = calloc(1, sizeof *r);
     CHECK(r != NULL);
+    r->command = command;
+    (void)snprintf(r->preface, sizeof r->preface, "%s: cannot report", command);
     r->key = key;
     r->ttl_s = flags->ttl_s != 0 ? flags->ttl_s : TTL_S_DEFAULT;
     /* A member that hangs must leave time to renew the lease at another one. */
@@ -175,12 +201,39 @@ struct mirror_reporter *mirror_reporter_new(const struct cli_caller *caller,
     return r;
 }
 
+static bool repeats(const struct mirror_report *report, struct mirror_report last) {
+    char memory[2][MIRROR_REPORT_BYTES_MAX];
+    last.verdict_at_ms = 0;
+    return bytes_equal(mirror_report_encode(report, memory[0]),
+                       mirror_report_encode(&last, memory[1]));
+}
+
 void mirror_reporter_set(struct mirror_reporter *r, const struct mirror_report *report) {
     pthread_mutex_lock(&r->lock);
-    r->report = *report;
-    r->is_new = true;
-    pthread_cond_broadcast(&r->changed);
+    if (!repeats(report, r->report)) {
+        r->report = *report;
+        if (report->verdict_at_ms == 0)
+            r->report.verdict_at_ms = clock_unix_ms();
+        r->is_new = true;
+        pthread_cond_broadcast(&r->changed);
+    }
     pthread_mutex_unlock(&r->lock);
+}
+
+int64_t mirror_reporter_lease(struct mirror_reporter *r) {
+    const struct timespec until = clock_after(LEASE_WAIT_MS);
+    pthread_mutex_lock(&r->lock);
+    while ((r->lease == 0 || r->drops_lease) &&
+           pthread_cond_timedwait(&r->changed, &r->lock, &until) == 0)
+        continue;
+    int64_t lease = r->drops_lease ? 0 : r->lease;
+    pthread_mutex_unlock(&r->lock);
+    return lease;
+}
+
+void mirror_reporter_drop_lease(struct mirror_reporter *r) {
+    raise_flag(r, &r->drops_lease);
+    raise_flag(r, &r->is_new);
 }
 
 struct bytes mirror_reporter_key_to_watch(struct mirror_reporter *r) {

@@ -57,7 +57,7 @@ static bool add_variable(struct cli_variables *v, struct bytes key, struct bytes
 }
 
 /* The key that an argument names is called by its last part. A key in a subfolder keeps a slash. */
-static struct bytes name_of(const struct cli_place *place, const struct cli_folder_item *item) {
+struct bytes cli_variable_name(const struct cli_place *place, const struct cli_folder_item *item) {
     const char *slash = strrchr(place->path, '/');
     if (key_name_is_folder(cli_place_path(place)))
         return item->name;
@@ -72,7 +72,7 @@ enum cli_exit cli_variables_add(struct cli_variables *v, const struct cli_folder
     struct bytes example = {0};
     for (size_t i = 0; i < folder->count; i++) {
         const struct cli_folder_item *item = &folder->items[i];
-        const struct bytes name = name_of(&folder->place, item);
+        const struct bytes name = cli_variable_name(&folder->place, item);
         const struct bytes key = cli_place_key(&folder->place, item->name, &v->arena);
         if (env_is_name(name) && !add_variable(v, key, name, cli_text_bare_line(item->value)))
             return CLI_EXIT_ERROR;
@@ -92,23 +92,34 @@ enum cli_exit cli_variables_add(struct cli_variables *v, const struct cli_folder
     return CLI_EXIT_OK;
 }
 
-enum cli_exit cli_variables_read(struct cli_variables *v, struct cli_caller *caller) {
+enum cli_exit cli_variables_find(struct cli_variables *v, struct cli_caller *caller,
+                                 struct cli_folder *folders) {
     struct cli_survey survey = {caller, v->command, v->revision, .is_quick = true};
-    struct cli_place *places = arena_take_zeroed(&v->arena, v->name_count, sizeof *places);
+    enum rpc_code expected = v->expects_compaction ? RPC_OUT_OF_RANGE : RPC_OK;
     enum cli_exit end = CLI_EXIT_OK;
-    CHECK(places != NULL);
     for (size_t i = 0; end == CLI_EXIT_OK && i < v->name_count; i++) {
-        end = cli_place_of_name(&places[i], v->command, bytes_of_text(v->names[i]), false);
+        folders[i].command = v->command;
+        end = cli_place_of_name(&folders[i].place, v->command, bytes_of_text(v->names[i]), false);
+        cli_caller_expect(caller, expected);
         if (end == CLI_EXIT_OK)
-            end = cli_place_narrow(&places[i], &survey);
+            end = cli_place_narrow(&folders[i].place, &survey);
     }
     v->revision = survey.current_revision;
-    for (size_t i = v->name_count; end == CLI_EXIT_OK && i > 0; i--) {
-        struct cli_folder folder = {v->command, .place = places[i - 1]};
-        end = cli_folder_read(&folder, caller, v->revision);
+    for (size_t i = 0; end == CLI_EXIT_OK && i < v->name_count; i++) {
+        cli_caller_expect(caller, expected);
+        end = cli_folder_read(&folders[i], caller, v->revision);
+    }
+    return end;
+}
+
+enum cli_exit cli_variables_read(struct cli_variables *v, struct cli_caller *caller) {
+    struct cli_folder *folders = arena_take_zeroed(&v->arena, v->name_count, sizeof *folders);
+    CHECK(folders != NULL);
+    enum cli_exit end = cli_variables_find(v, caller, folders);
+    for (size_t i = v->name_count; i > 0; i--) {
         if (end == CLI_EXIT_OK)
-            end = cli_variables_add(v, &folder);
-        arena_close(&folder.arena);
+            end = cli_variables_add(v, &folders[i - 1]);
+        arena_close(&folders[i - 1].arena);
     }
     return end;
 }

@@ -14,7 +14,8 @@ struct cli_variables {
     const char *command;      /* for messages */
     const char *const *names; /* the arguments X */
     size_t name_count;
-    int64_t revision; /* at which to read; 0: the newest. Afterward, the one that was read */
+    int64_t revision;        /* at which to read; 0: the newest. Afterward, the one that was read */
+    bool expects_compaction; /* RPC_OUT_OF_RANGE is not logged */
 
     char **items; /* each is NAME=value. Those of the last argument come first */
     size_t count;
@@ -31,6 +32,13 @@ struct cli_variables {
  * acknowledged write to any of them, also under a read rule. Fails as cli_folder_find() and as
  * cli_variables_add(). */
 enum cli_exit cli_variables_read(struct cli_variables *variables, struct cli_caller *caller);
+
+/* Only reads, into one zeroed folder for each argument. The caller closes their arenas. */
+enum cli_exit cli_variables_find(struct cli_variables *variables, struct cli_caller *caller,
+                                 struct cli_folder *folders);
+
+/* The name that an item would have as a variable. It borrows from the place or the item. */
+struct bytes cli_variable_name(const struct cli_place *place, const struct cli_folder_item *item);
 
 /* Adds the keys of one argument, except for names that are set already: so add the last argument
  * first. Warns on stderr of keys that are not named like a variable.

@@ -1,0 +1,123 @@
+/* mirror -rolling: a change waits for the host's turn. In that turn, both -check and -exec judge it,
+ * and the cluster keeps the verdict in place of rejection.h. */
+#include "phalanx/config/mirror/mirror.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+
+static uint64_t version_of(const struct mirror_source *source) {
+    return mirror_turns_version(source->cluster_id, source->mod_revision, source->key_count);
+}
+
+/* ---- The turn -------------------------------------------------------------------------------- */
+
+/* After a crash in the reload, the next start reloads the restored files. */
+static bool passes_hooks(struct mirror *m, int64_t revision, bool needs_reload,
+                         struct cli_tail *ret_output) {
+    if (mirror_run_check(m, revision, ret_output) != CLI_SHELL_SUCCEEDED)
+        return false;
+    if (needs_reload)
+        mirror_tree_require_reload(&m->tree);
+    return !needs_reload || mirror_run_exec(m, revision, ret_output);
+}
+
+static void note_reload(struct mirror *m) {
+    if (m->flags->exec != NULL)
+        mirror_tree_set_loaded(&m->tree, m->flags->exec);
+}
+
+/* Returns whether the previous files work. */
+static bool recover(struct mirror *m) {
+    const char *exec = m->flags->exec;
+    if (!mirror_tree_end(&m->tree) || cli_shell_is_interrupted())
+        return false;
+    cli_error("mirror: revision %" PRId64 " has failed: %s has its previous files again",
+              m->reader.source.last_change, m->tree.path);
+    bool needs_reload = exec != NULL && !mirror_tree_was_loaded(&m->tree, exec);
+    if (!passes_hooks(m, m->reader.known.last_change, needs_reload, &(struct cli_tail){0}))
+        return false;
+    note_reload(m);
+    return true;
+}
+
+/* A file that cannot be written says nothing about the change. */
+static enum mirror_outcome give_up_turn(struct mirror *m) {
+    struct cli_tail output = {0};
+    cli_tail_add_line(&output, m->tree.failure.text);
+    mirror_turns_finish(&m->turns, &output, false);
+    return MIRROR_REPEAT;
+}
+
+static enum mirror_outcome take_turn(struct mirror *m) {
+    struct cli_tail output = {0};
+    mirror_report_turn(m);
+    cli_shell_defer_interruptions();
+    if (!mirror_tree_apply(&m->tree, true))
+        return give_up_turn(m);
+    if (!passes_hooks(m, m->reader.source.last_change, true, &output)) {
+        bool has_recovered = recover(m);
+        if (!cli_shell_is_interrupted())
+            mirror_turns_finish(&m->turns, &output, has_recovered);
+        return MIRROR_REPEAT;
+    }
+    if (!mirror_accept(m))
+        return give_up_turn(m);
+    note_reload(m);
+    mirror_turns_finish(&m->turns, NULL, true);
+    return MIRROR_ACCEPTED;
+}
+
+/* ---- A new host beside a change that is rejected, or that another host is trying ------------- */
+
+static enum cli_exit stage_good(void *context, int64_t revision, size_t folder,
+                                uint64_t *ret_version) {
+    struct mirror *m = context;
+    (void)folder;
+    (void)mirror_tree_end(&m->tree); /* there is nothing to roll back */
+    mirror_tree_begin(&m->tree, false);
+    m->reader.source = (struct mirror_source){0};
+    cli_caller_expect(m->reader.caller, RPC_OUT_OF_RANGE);
+    enum cli_exit end = mirror_read_all(&m->reader, revision);
+    *ret_version = version_of(&m->reader.source);
+    return end;
+}
+
+/* The reports and the watch stay with the newest keys. */
+static enum mirror_outcome take_good_files(struct mirror *m) {
+    struct mirror_reader newest = m->reader;
+    enum cli_exit end =
+        mirror_turns_read_good(&m->turns, newest.caller, newest.source.revision, stage_good, m);
+    if (end == CLI_EXIT_OK && mirror_tree_plan(&m->tree))
+        (void)mirror_commit(m); /* it explains a failure, and the next update tries again */
+    newest.known = m->reader.known;
+    m->reader = newest;
+    return end == CLI_EXIT_OK || end == CLI_EXIT_NOT_FOUND ? MIRROR_HELD_BACK : mirror_fail(m, end);
+}
+
+/* ---- The choice ------------------------------------------------------------------------------ */
+
+/* Repairs of edited files need no turn, and neither do new revisions of the same content. */
+enum mirror_outcome mirror_commit_in_turn(struct mirror *m) {
+    struct mirror_turns *t = &m->turns;
+    const struct mirror_source *known = &m->reader.known, *newest = &m->reader.source;
+    bool is_new = known->cluster_id == 0;
+    bool changes_files = m->tree.staged_count + m->tree.deleted_count > 0;
+    t->folders->newest = version_of(newest);
+    t->folders->running = version_of(changes_files ? known : newest);
+    t->host.condition = is_new ? TURN_HOST_NEW : TURN_HOST_UP;
+    if (t->running_revision == 0)
+        t->running_revision = known->last_change;
+    if (m->report.state == MIRROR_UNKNOWN)
+        mirror_report_state(m, MIRROR_PENDING, "");
+    enum cli_exit end = mirror_turns_advance(t, m->reader.caller, newest->revision);
+    if (end != CLI_EXIT_OK)
+        return mirror_fail(m, end);
+    switch (t->step) {
+    case TURN_WRITE: return MIRROR_REPEAT;
+    case TURN_DONE: return mirror_commit(m);
+    case TURN_GO: return is_new ? mirror_commit(m) : take_turn(m);
+    case TURN_WAIT:
+    case TURN_SKIP: break;
+    }
+    return is_new && t->host.obstacle != NULL ? take_good_files(m) : MIRROR_HELD_BACK;
+}

@@ -1,0 +1,84 @@
+/* Lets the hosts of a folder take turns with a change, for `run` and `mirror -rolling`. This is the
+ * cluster's side of turn_choice.h. Its keys lie among the folder's reports, in MIRROR_TURNS. */
+#ifndef PHALANX_CLI_MIRROR_TURNS_H
+#define PHALANX_CLI_MIRROR_TURNS_H
+
+#include "phalanx/shared/mirrors/reporter.h"
+#include "phalanx/shared/mirrors/turn_choice.h"
+
+/* Each folder has a report, with its own thread and connection, and some watches. */
+#define MIRROR_TURNS_FOLDERS_MAX 16
+#define MIRROR_TURNS_SPANS_PER_FOLDER 2
+
+struct mirror_turn_keys {
+    const char *folder;
+    char record[KEY_BYTES_MAX + 1];
+    int64_t record_revision; /* 0: there is no record */
+    /* A host's key is that of the record, a dash and eight hexadecimal digits. */
+    char own[KEY_BYTES_MAX + 1];
+    char lane_start[KEY_BYTES_MAX + 1];
+    char lane_end[KEY_BYTES_MAX + 1];
+};
+
+struct mirror_turns {
+    /* The caller keeps these up to date: the condition, and both versions of each folder. */
+    struct turn_host host;
+    int64_t running_revision;         /* the newest at which it has read the running versions */
+    struct mirror_reporter *reporter; /* whose lease the keys get */
+
+    const char *command;
+    const char *host_name;
+    struct turn_folder folders[MIRROR_TURNS_FOLDERS_MAX];
+    struct mirror_turn_keys keys[MIRROR_TURNS_FOLDERS_MAX];
+    enum turn_step step; /* the last one */
+    bool may_hold_keys;
+    bool lacks_good_values;   /* mirror_turns_read_good() has found none, and has said so */
+    struct cli_tail failure;  /* why the last turn has failed */
+    uint64_t seen;            /* the combination of the last step */
+    uint64_t unsettled_at_ms; /* the first of the recent changes */
+    uint64_t settled_at_ms;
+    uint64_t rest_ms; /* after the last turn without a verdict on this combination; 0: none */
+    uint64_t rested_at_ms;
+};
+
+/* Borrows its arguments. Hosts take turns only with those of the same command. False: a line on
+ * stderr says why. */
+bool mirror_turns_init(struct mirror_turns *turns, const char *command, const char *host_name,
+                       const char *const *folders, size_t folder_count);
+
+/* The version of a folder's keys. Until a key is put, keys can only disappear, so these numbers
+ * identify the content. */
+uint64_t mirror_turns_version(uint64_t cluster_id, int64_t newest_mod_revision, int64_t key_count);
+
+/* Sets `step`, for the newest versions as they were read at `revision`. After TURN_WRITE, read the
+ * folders again. The reporter must have a report. Fails as cli_caller_etcd(). */
+enum cli_exit mirror_turns_advance(struct mirror_turns *turns, struct cli_caller *caller,
+                                   int64_t revision);
+
+/* Ends a TURN_GO. `failure` is NULL if the change has passed. Otherwise `has_recovered` tells
+ * whether the previous values work, without which the failure is no verdict on the change. */
+void mirror_turns_finish(struct mirror_turns *turns, const struct cli_tail *failure,
+                         bool has_recovered);
+
+/* Sets the state and output of a report on a changed folder, unless the step is TURN_DONE. */
+void mirror_turns_describe(const struct mirror_turns *turns, struct mirror_report *report);
+
+/* After an error that may last, such as a full disk: lets the claims and keys of this host expire. */
+void mirror_turns_abandon(struct mirror_turns *turns);
+
+/* What ends a wait: an event in one of the spans, whose number is returned, or the time. */
+size_t mirror_turns_spans(const struct mirror_turns *turns, struct kv_span *ret_spans);
+bool mirror_turns_is_due(const struct mirror_turns *turns);
+
+/* Reads the folders at a revision, and returns the version of one. It logs no RPC_OUT_OF_RANGE. */
+typedef enum cli_exit mirror_turns_reader(void *context, int64_t revision, size_t folder,
+                                          uint64_t *ret_version);
+
+/* For a starting host with an obstacle: makes `read` read what the obstacle's writer runs. `newest`
+ * is the revision of the last step.
+ *
+ * CLI_EXIT_NOT_FOUND  those values are compacted, or hidden from this user. A new host says so. */
+enum cli_exit mirror_turns_read_good(struct mirror_turns *turns, struct cli_caller *caller,
+                                     int64_t newest, mirror_turns_reader *read, void *context);
+
+#endif
