@@ -85,6 +85,7 @@ add_subdirectory(gossip)
 add_subdirectory(members)
 add_subdirectory(admission)
 add_subdirectory(import)
+add_subdirectory(turns)
 add_subdirectory(planted)
 add_subdirectory(foreign/robustness EXCLUDE_FROM_ALL)
 
