@@ -216,8 +216,10 @@ static void add_peer(struct server *s, raft_id id, const char *name, bool is_vot
     member->member_id = members_etcd_id(s->members, id);
     peers_describe(s->peers, id, member);
     member->is_connected = health_is_reachable(member, settings_election_ms(s->settings));
-    if (!member->is_connected)
+    if (!member->is_connected) {
         member->trip_us = NODE_UNKNOWN;
+        member->relay = 0;
+    }
     if (s->replica)
         fill_progress(s, member);
 }
@@ -259,12 +261,17 @@ static void sort_peers(struct node_report *report) {
 
 static void fill_trips(struct node_report *report) {
     struct node_digest *self = &report->members[0].digest;
-    self->trip_count = 0;
-    for (size_t i = 1; i < report->member_count && self->trip_count < MEMBERS_MAX; i++)
-        if (report->members[i].trip_us != NODE_UNKNOWN)
-            self->trips[self->trip_count++] =
-                (struct node_trip){.identity = report->members[i].identity,
-                                   .us = report->members[i].trip_us};
+    self->trip_count = self->detour_count = self->waiting_count = 0;
+    for (size_t i = 1; i < report->member_count; i++) {
+        const struct node_member *member = &report->members[i];
+        if (member->relay != 0)
+            self->detours[self->detour_count++] =
+                (struct node_detour){member->identity, member->relay, member->trip_us};
+        else if (member->trip_us != NODE_UNKNOWN)
+            self->trips[self->trip_count++] = (struct node_trip){member->identity, member->trip_us};
+        else if (member->awaits_leader)
+            self->waiting[self->waiting_count++] = member->identity;
+    }
 }
 
 /* ---- The cluster ----------------------------------------------------------------------------- */
@@ -333,7 +340,7 @@ static void fill_gossip(struct server *s, uint64_t now_ms) {
     report->probe_failures_total = status.counts.probes_failed;
     for (size_t i = 0; i < report->member_count; i++)
         report->members[i].is_one_way =
-            !report->members[i].is_connected &&
+            (!report->members[i].is_connected || report->members[i].relay != 0) &&
             is_one_way(gossip_find(gossip, report->members[i].identity), now_ms);
     for (size_t i = 0; i < gossip_count(gossip) && report->gossip_count < NODE_GOSSIP_MAX; i++)
         fill_gossip_member(gossip_at(gossip, i), now_ms, &report->gossip[report->gossip_count++]);

@@ -8,4 +8,8 @@ static inline uint64_t earliest(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
+static inline uint64_t latest(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
 #endif

@@ -242,6 +242,19 @@ static void put_trips(struct json *j, const struct node_report *report,
     json_close(j, '}');
 }
 
+static void put_detours(struct json *j, const struct node_report *report,
+                        const struct node_digest *digest) {
+    if (digest->detour_count == 0)
+        return;
+    json_open(j, "detours", '{');
+    for (size_t i = 0; i < digest->detour_count; i++) {
+        const struct node_member *to = node_member_find(report, digest->detours[i].identity);
+        if (to)
+            json_text(j, to->name, name_of(report, digest->detours[i].relay));
+    }
+    json_close(j, '}');
+}
+
 static void put_digest(struct json *j, const struct node_report *report,
                        const struct node_member *member) {
     const struct node_digest *digest = &member->digest;
@@ -265,6 +278,7 @@ static void put_digest(struct json *j, const struct node_report *report,
     json_thousandths(j, "commit_p99_ms", digest->commit_p99_us);
     json_thousandths(j, "sync_p99_ms", digest->sync_p99_us);
     put_trips(j, report, member);
+    put_detours(j, report, digest);
 }
 
 static void put_member(struct json *j, const struct node_report *report,

@@ -76,19 +76,37 @@ void findings__one_region(struct findings_look *look) {
                        region, count, look->view->status->voter_count);
 }
 
-/* Of two other members that this node hears, the one hears the other no longer. */
+/* The member through which one of the two reaches the other; NULL: none. */
+static const struct node_member *relay_between(const struct node_report *report,
+                                               const struct node_member *a,
+                                               const struct node_member *b) {
+    const struct node_detour *detour = node_digest_detour(&a->digest, b->identity);
+    detour = detour ? detour : node_digest_detour(&b->digest, a->identity);
+    return detour ? node_member_find(report, detour->relay) : NULL;
+}
+
+static void judge_link(struct findings_look *look, const struct node_member *a,
+                       const struct node_member *b) {
+    const struct node_member *relay = relay_between(look->view->report, a, b);
+    if (!a->is_connected || !b->is_connected || a->digest_age_ms == NODE_UNKNOWN ||
+        b->digest_age_ms == NODE_UNKNOWN || node_members_are_linked(a, b))
+        return;
+    if (relay)
+        findings__find(look, a->is_self ? b : a, 0,
+                       "the link between %s and %s {is|was} broken, so they {take|took} a detour "
+                       "through %s",
+                       a->name, b->name, relay->name);
+    else if (!a->is_self)
+        findings__find(look, a, 0, "%s and %s {are|were} partitioned from each other", a->name,
+                       b->name);
+}
+
+/* Two members that this node hears have lost their link. It may be one of them itself. */
 void findings__link_broken(struct findings_look *look) {
     const struct node_report *report = look->view->report;
-    for (size_t i = 1; i < report->member_count; i++)
-        for (size_t k = i + 1; k < report->member_count; k++) {
-            const struct node_member *a = &report->members[i];
-            const struct node_member *b = &report->members[k];
-            bool are_heard = a->is_connected && b->is_connected &&
-                             a->digest_age_ms != NODE_UNKNOWN && b->digest_age_ms != NODE_UNKNOWN;
-            if (are_heard && !node_members_are_linked(a, b))
-                findings__find(look, a, 0, "%s and %s {are|were} partitioned from each other",
-                               a->name, b->name);
-        }
+    for (size_t i = 0; i < report->member_count; i++)
+        for (size_t k = i + 1; k < report->member_count; k++)
+            judge_link(look, &report->members[i], &report->members[k]);
 }
 
 /* ---- Who follows ----------------------------------------------------------------------------- */

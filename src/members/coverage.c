@@ -17,10 +17,13 @@
 #define PROBATION_MS_MAX 300000
 #define STARTING_MS 5000 /* a restart of a member is no failure of its links */
 
+static bool needs_snapshot(const struct node_member *member, const struct node_member *leader) {
+    return member->digest.log.last + 1 < leader->digest.log.first || member->snapshot_index != 0;
+}
+
 static bool lags_by_itself(const struct node_member *member, const struct node_member *leader) {
     const struct node_digest *digest = &member->digest;
-    bool needs_snapshot = digest->log.last + 1 < leader->digest.log.first;
-    return needs_snapshot || member->snapshot_index != 0 || digest->disk_is_full ||
+    return needs_snapshot(member, leader) || digest->disk_is_full ||
            digest->log.applied < digest->log.commit ||
            (digest->sync_p99_us != NODE_UNKNOWN && digest->sync_p99_us > HUNG_SYNC_US);
 }
@@ -48,11 +51,25 @@ static uint32_t find_stalled(struct placement *p, const struct placement_view *v
     return PLANTED(heartbeats_prove_link) ? 0 : stalled;
 }
 
-/* The digest of an unreachable member is outdated. */
+static bool reaches(const struct node_member *from, const struct node_member *to) {
+    return node_digest_route_us(&from->digest, to->identity) != NODE_UNKNOWN;
+}
+
+/* A restarted member connects to nobody until the leader has checked its data. */
+static bool waits_at(const struct node_digest *digest, const struct node_member *member) {
+    for (size_t i = 0; i < digest->waiting_count; i++)
+        if (digest->waiting[i] == member->identity)
+            return true;
+    return false;
+}
+
+/* The digest of an unreachable member is outdated. A snapshot takes no detour. */
 static bool is_linked(const struct node_member *voter, const struct node_member *member) {
-    return member->is_connected
-               ? member == voter || node_members_are_linked(voter, member)
-               : node_digest_trip_us(&voter->digest, member->identity) != NODE_UNKNOWN;
+    if (member == voter || !member->is_connected)
+        return member->is_connected || reaches(voter, member) || waits_at(&voter->digest, member);
+    if (needs_snapshot(member, voter))
+        return node_members_are_linked(voter, member);
+    return reaches(voter, member) && reaches(member, voter);
 }
 
 static uint32_t find_served(const struct placement_view *view, const struct node_member *voter,
@@ -75,7 +92,9 @@ static void note_failures(struct coverage *c, const struct placement_view *view,
     for (size_t i = 0; i < view->member_count; i++) {
         const struct node_member *member = &view->members[i];
         bool is_heard = node_digest_trip_us(digest, member->identity) != NODE_UNKNOWN;
-        if (member->is_connected && member->digest.uptime_ms + member->digest_age_ms < STARTING_MS)
+        if (waits_at(digest, member) ||
+            (member->is_connected &&
+             member->digest.uptime_ms + member->digest_age_ms < STARTING_MS))
             c->probation_ms[i] = 0;
         else if (is_heard)
             c->probation_ms[i] -= least(c->probation_ms[i], passed_ms);

@@ -1,9 +1,9 @@
 /* Coverage: how many members each voter would serve as the leader. Pure.
  *
- * A member serves its clients only while it has a working link to the leader. A link works if each
- * end that this node hears lists the other in its digest, as all released versions do. A link that
- * passes heartbeats and no appends shows only while one of its ends leads: the log of the other end
- * stands still. Every node watches for that and remembers it, so the next leader knows it too. */
+ * A member serves its clients only while it has a working link to the leader, or a detour. Either
+ * works if each end that this node hears lists the other in its digest. A link that passes
+ * heartbeats and no appends shows only while one of its ends leads: the log of the other end stands
+ * still. Every node watches for that and remembers it, so the next leader knows it too. */
 #ifndef PHALANX_MEMBERS_COVERAGE_H
 #define PHALANX_MEMBERS_COVERAGE_H
 

@@ -10,8 +10,8 @@ uint64_t placement_trip_us(const struct node_member *a, const struct node_member
         return 0;
     if (!a->is_connected || !b->is_connected)
         return NODE_UNKNOWN;
-    uint64_t there = node_digest_trip_us(&a->digest, b->identity);
-    uint64_t back = node_digest_trip_us(&b->digest, a->identity);
+    uint64_t there = node_digest_route_us(&a->digest, b->identity);
+    uint64_t back = node_digest_route_us(&b->digest, a->identity);
     return there < back ? there : back;
 }
 

@@ -90,6 +90,18 @@ uint64_t node_digest_trip_us(const struct node_digest *digest, uint64_t identity
     return NODE_UNKNOWN;
 }
 
+const struct node_detour *node_digest_detour(const struct node_digest *digest, uint64_t identity) {
+    for (size_t i = 0; i < digest->detour_count; i++)
+        if (digest->detours[i].identity == identity)
+            return &digest->detours[i];
+    return NULL;
+}
+
+uint64_t node_digest_route_us(const struct node_digest *digest, uint64_t identity) {
+    const struct node_detour *detour = node_digest_detour(digest, identity);
+    return detour ? detour->us : node_digest_trip_us(digest, identity);
+}
+
 static const char *const codes[NODE_CODES] = {
     "OK",
     "CANCELLED",

@@ -67,6 +67,7 @@ static void forget(struct peers *peers, struct peers_peer *peer) {
     if (start_history_find(&peers->memory, peer->id))
         peers__peer_note(peers, peer->id, (struct handshake_pair){0});
     start_history_forget(&peers->memory, peer->id);
+    detours_forget(&peers->detours, peer->id);
     rpc_dial_free(peer->dial);
     *peer = *last;
     LIST_FOREACH (link, &peers->links, link)
@@ -79,6 +80,10 @@ bool peers__peers_make_room(struct peers *peers) {
     if (peer)
         forget(peers, peer);
     return peers->peer_count < HANDSHAKE_PEERS_MAX;
+}
+
+bool peers__peer_is_absent(const struct peers *peers, const struct peers_peer *peer) {
+    return peer->links == 0 && !peers_reaches(peers, peer->id);
 }
 
 static void take_text(char *field, size_t capacity, const char *text) {
@@ -201,7 +206,8 @@ void peers__notes_tend(struct peers *peers) {
     for (size_t i = 0; i < peers->peer_count; i++) {
         struct peers_peer *peer = &peers->peers[i];
         const struct handshake_peer *known = start_history_find(&peers->memory, peer->id);
-        if (peer->links > 0 || !known || known->held.index <= peer->noted_held.index)
+        if (!peers__peer_is_absent(peers, peer) || !known ||
+            known->held.index <= peer->noted_held.index)
             continue;
         peer->noted_held = known->held;
         peers__peer_note(peers, peer->id, known->newest);

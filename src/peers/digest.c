@@ -82,6 +82,32 @@ static void get_archive(struct wire_reader *r, struct node_archive *archive) {
     wire_get_text(r, archive->problem, sizeof archive->problem);
 }
 
+static void put_broken_links(struct wire_writer *w, const struct node_digest *digest) {
+    wire_put_u8(w, (uint8_t)digest->detour_count);
+    for (size_t i = 0; i < digest->detour_count; i++) {
+        wire_put_u64(w, digest->detours[i].identity);
+        wire_put_u64(w, digest->detours[i].relay);
+        wire_put_u64(w, digest->detours[i].us);
+    }
+    wire_put_u8(w, (uint8_t)digest->waiting_count);
+    for (size_t i = 0; i < digest->waiting_count; i++)
+        wire_put_u64(w, digest->waiting[i]);
+}
+
+static void get_broken_links(struct wire_reader *r, struct node_digest *digest) {
+    digest->detour_count = wire_get_u8(r);
+    r->has_failed |= digest->detour_count > MEMBERS_MAX;
+    for (size_t i = 0; i < digest->detour_count && !r->has_failed; i++) {
+        digest->detours[i].identity = wire_get_u64(r);
+        digest->detours[i].relay = wire_get_u64(r);
+        digest->detours[i].us = wire_get_u64(r);
+    }
+    digest->waiting_count = wire_get_u8(r);
+    r->has_failed |= digest->waiting_count > MEMBERS_MAX;
+    for (size_t i = 0; i < digest->waiting_count && !r->has_failed; i++)
+        digest->waiting[i] = wire_get_u64(r);
+}
+
 static enum node_space space_of(const struct node_digest *digest) {
     if (digest->disk_is_full)
         return NODE_SPACE_FULL;
@@ -90,7 +116,8 @@ static enum node_space space_of(const struct node_digest *digest) {
 
 size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t capacity) {
     struct wire_writer w = wire_writer_of(data, capacity);
-    CHECK(digest->trip_count <= MEMBERS_MAX);
+    bool has_broken_links = digest->detour_count > 0 || digest->waiting_count > 0;
+    CHECK(digest->trip_count <= MEMBERS_MAX && digest->detour_count <= MEMBERS_MAX);
     wire_put_text(&w, digest->version);
     wire_put_text(&w, digest->region);
     wire_put_text(&w, strlen(digest->http_address) <= UINT8_MAX ? digest->http_address : "");
@@ -105,12 +132,14 @@ size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t cap
     }
     put_numbers(&w, digest, demand, COUNT(demand));
     put_numbers(&w, digest, resources, COUNT(resources));
-    if (digest->archive.is_enabled)
+    if (digest->archive.is_enabled || has_broken_links)
         put_archive(&w, &digest->archive);
-    if (digest->can_defragment || digest->state_disk_bytes > 0)
+    if (digest->can_defragment || digest->state_disk_bytes > 0 || has_broken_links)
         wire_put_u8(&w, digest->can_defragment);
-    if (digest->state_disk_bytes > 0)
+    if (digest->state_disk_bytes > 0 || has_broken_links)
         wire_put_u64(&w, digest->state_disk_bytes);
+    if (has_broken_links)
+        put_broken_links(&w, digest);
     CHECK(!w.has_failed);
     return w.len;
 }
@@ -147,6 +176,8 @@ enum status digest_decode(struct bytes bytes, struct node_digest *ret_digest) {
         get_archive(&r, &digest.archive);
     digest.can_defragment = r.len > 0 && wire_get_u8(&r) != 0;
     digest.state_disk_bytes = r.len >= sizeof(uint64_t) ? wire_get_u64(&r) : 0;
+    if (r.len > 0)
+        get_broken_links(&r, &digest);
     if (r.has_failed || role > NODE_LEARNER)
         return STATUS_CORRUPT;
     digest.role = role;

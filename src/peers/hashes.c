@@ -20,11 +20,9 @@ void peers_tell_hashes(struct peers *peers, const struct node_hashes *hashes) {
         wire_put_u64(&w, hashes->levels[level].hash);
     }
     CHECK(!w.has_failed);
-    for (size_t i = 0; i < peers->peer_count; i++) {
-        struct peers_link *link = peers__link_seen(peers, peers->peers[i].id);
-        if (link && link->handshake.state == HANDSHAKE_OPEN)
-            peers__link_note(link, bytes_of(bytes, 2 + w.len));
-    }
+    for (size_t i = 0; i < peers->peer_count; i++)
+        if (peers_reaches(peers, peers->peers[i].id))
+            peers__note(peers, peers->peers[i].id, bytes_of(bytes, 2 + w.len));
 }
 
 /* A malformed note changes nothing. */

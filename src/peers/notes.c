@@ -39,6 +39,8 @@ void peers__take_note(struct peers_link *link, struct bytes bytes) {
         peers__take_members(link, bytes_of(r.data, r.len));
     else if (note == PEERS_HELD)
         peers__take_held(link, bytes_of(r.data, r.len));
+    else if (note == PEERS_RELAYED)
+        peers__take_relayed(link, bytes_of(r.data, r.len));
     else
         peers__take_talk(link, note, bytes_of(r.data, r.len));
     uint64_t value = wire_get_u64(&r);

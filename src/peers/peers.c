@@ -46,6 +46,7 @@ enum status peers_new(const struct peers_config *config, struct peers **ret_peer
     LIST_INIT(&peers->links);
     STAILQ_INIT(&peers->stuck_notes);
     start_history_init(&peers->memory);
+    peers__detours_init(peers);
     start_inquiry_begin(&peers->inquiry, &peers->memory, &peers->members, peers->self.id,
                         config->election_ms);
     peers->started_ms = clock_ms();
@@ -65,6 +66,8 @@ void peers_free(struct peers *peers) {
     if (!peers)
         return;
     CHECK(LIST_EMPTY(&peers->links));
+    if (peers->detours.knocked != 0)
+        (void)rpc_knock_end(&peers->knock); /* nobody waits for the result any more */
     peers__notes_drop(peers);
     free(peers);
 }
@@ -147,6 +150,8 @@ void peers_tend(struct peers *peers) {
 void peers_join(struct peers *peers, uint64_t cluster_id) {
     struct peers_link *link;
     peers->self.cluster_id = cluster_id;
+    for (size_t i = 0; i < peers->peer_count; i++)
+        detours_forget(&peers->detours, peers->peers[i].id);
     LIST_FOREACH (link, &peers->links, link) {
         if (link->is_ended)
             continue;
@@ -189,13 +194,11 @@ static bool may_speak(struct peers *peers) {
                                    clock_ms() - peers->started_ms, peers->config.election_ms);
 }
 
-void peers_send(void *context, const struct raft_message *message, const struct raft_entry *entries,
-                size_t count) {
-    struct peers *peers = context;
-    struct peers_link *link = message->kind == RAFT_APPEND ? peers__link_bulk(peers, message->to)
-                                                           : peers__link_open(peers, message->to);
-    start_history_sending(&peers->memory, message);
-    if (!link || !may_speak(peers) || !handshake_lets_out(&link->handshake, message->to))
+void peers__send_to(struct peers *peers, raft_id hop, const struct raft_message *message,
+                    const struct raft_entry *entries, size_t count) {
+    struct peers_link *link =
+        message->kind == RAFT_APPEND ? peers__link_bulk(peers, hop) : peers__link_open(peers, hop);
+    if (!link || !may_speak(peers) || !handshake_lets_out(&link->handshake, hop))
         return;
     /* The Raft engine sends again what does not fit; a broken connection is dialled again. */
     if (rpc_link_send_message(link->rpc, message, entries, count) == STATUS_OK)
@@ -203,6 +206,15 @@ void peers_send(void *context, const struct raft_message *message, const struct 
     peers->dropped_total++;
     if (link->peer)
         link->peer->traffic.sent_failures_total++;
+}
+
+void peers_send(void *context, const struct raft_message *message, const struct raft_entry *entries,
+                size_t count) {
+    struct peers *peers = context;
+    struct raft_message sent = *message;
+    start_history_sending(&peers->memory, message);
+    raft_id hop = detours_send(&peers->detours, &sent, count, clock_ms());
+    peers__send_to(peers, hop, &sent, entries, count);
 }
 
 void peers_send_bootstrap(struct peers *peers, raft_id to, struct bytes bytes) {

@@ -48,6 +48,11 @@ struct peers_handlers {
      * to it. on_disconnected: the last one has closed. */
     void (*on_connected)(void *context, raft_id id, const char *name, uint64_t cluster_id);
     void (*on_disconnected)(void *context, raft_id id);
+    /* A peer has most likely stopped: its last connection has closed and no detour reaches it, or
+     * it leads and its machine has vanished. on_rerouted: messages to some peer have begun to take
+     * a detour, and earlier ones may be lost. Both may be NULL. */
+    void (*on_gone)(void *context, raft_id id);
+    void (*on_rerouted)(void *context);
     /* For people: a peer is connected, and it is no longer. Unlike on_disconnected(),
      * on_peer_lost() leaves out the moment in which a node that joins a cluster replaces its
      * connections. */
@@ -213,6 +218,11 @@ raft_id peers_find(const struct peers *peers, const char *name);
 /* The newest start of a node that this one remembers; all 0: none. */
 struct rpc_start peers_start_of(const struct peers *peers, raft_id id);
 bool peers_is_open(const struct peers *peers, raft_id id);
+/* Likewise, or a detour reaches it (replica/detour.h). */
+bool peers_reaches(const struct peers *peers, raft_id id);
+/* To whom to forward a call for the leader: to itself, or to a relay, for which the call is then
+ * marked. 0: nobody reaches the leader for now. */
+raft_id peers_next_hop(struct peers *peers, raft_id leader, struct rpc_call *call, bool is_write);
 /* The link over which it speaks to this node; NULL: there is none. Valid until the caller returns
  * to the loop. */
 struct rpc_link *peers_link(const struct peers *peers, raft_id id);

@@ -35,11 +35,8 @@ void peers_tell_findings(struct peers *peers, const struct node_findings *findin
         put_finding(&w, &findings->list[i]);
     wire_put_u64(&w, clock_unix_ms());
     CHECK(!w.has_failed);
-    for (size_t i = 0; i < peers->peer_count; i++) {
-        struct peers_link *link = peers__link_seen(peers, peers->peers[i].id);
-        if (link)
-            peers__link_note(link, bytes_of(bytes, w.len));
-    }
+    for (size_t i = 0; i < peers->peer_count; i++)
+        peers__note(peers, peers->peers[i].id, bytes_of(bytes, w.len));
 }
 
 static void get_finding(struct wire_reader *r, struct node_finding *finding) {

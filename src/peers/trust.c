@@ -59,6 +59,7 @@ size_t peers_trusted(const struct peers *peers, raft_id ids[static PEERS_TRUSTED
 
 void peers_follow(struct peers *peers, const struct raft_configuration *newest) {
     peers->newest = newest;
+    peers->detours.members = newest;
 }
 
 /* ---- Reports of members ---------------------------------------------------------------------- */

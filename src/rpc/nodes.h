@@ -161,6 +161,11 @@ struct rpc_call;
 MUST_USE enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call,
                                       uint64_t timeout_ms, void *tag);
 void rpc_link_flush(struct rpc_link *link);
+/* A forwarded call is not forwarded again, unless it is on a detour: its sender does not reach the
+ * leader. rpc_call_take_detour() says whether the next node gets the call as such a one. */
+bool rpc_call_is_on_detour(const struct rpc_call *call);
+bool rpc_call_may_be_forwarded(const struct rpc_call *call);
+void rpc_call_take_detour(struct rpc_call *call, bool is_so);
 /* Whether a request would delay those behind it, and whether such a request awaits its response. */
 bool rpc_link_request_is_large(const struct rpc_call *call);
 bool rpc_link_has_large_request(const struct rpc_link *link);
@@ -186,6 +191,13 @@ void rpc_link_set_user(struct rpc_link *link, void *user);
 void rpc_link_take_traffic(struct rpc_link *link, struct node_traffic *traffic);
 /* Whether the peer is distant, and the kernel refused BBR for this connection. */
 bool rpc_link_lacks_bbr(const struct rpc_link *link);
+/* Whether TCP has received data on the link within this time. */
+bool rpc_link_is_receiving(struct rpc_link *link, uint64_t within_ms);
+/* Asks the other machine for a sign of life (transport/knock.h); rpc_knock_end() must follow.
+ * False, and nothing is asked: it has acknowledged a packet within this time, or owes no
+ * acknowledgment, or this process has no socket to spare. */
+MUST_USE bool rpc_link_knock(struct rpc_link *link, uint64_t within_ms,
+                             struct rpc_knock *ret_knock);
 bool rpc_link_is_incoming(const struct rpc_link *link);
 /* The host:port that this node has dialled; empty: the link is incoming. */
 const char *rpc_link_dialled(const struct rpc_link *link);

@@ -264,4 +264,13 @@ struct rpc_change {
     bool is_to_vote; /* once it has caught up */
 };
 
+/* Of rpc_link_knock(). */
+struct rpc_knock {
+    int fd;
+    int error;
+};
+
+/* Returns whether the other machine has responded by now. */
+bool rpc_knock_end(struct rpc_knock *knock);
+
 #endif

@@ -26,6 +26,18 @@ def write_through(nodes, key, value):
         node.put(key, value)
 
 
+def separate_without_detour(cluster, one, away):
+    """A member that restarts behind a broken link gets no detour."""
+    away.kill()
+    cluster.cut([one], [away])
+    away.launch()
+
+
+def transfer(story, node):
+    wait_until(lambda: story.cli("transfer-leader", node.name, "-addr", node.address, "-timeout", "60s").status == 0, 60,
+               f"that {node.name} leads")
+
+
 @test
 def a_leader_cut_off_serves_no_stale_read(story):
     cluster = story.cluster(3).start()
@@ -87,8 +99,11 @@ def a_follower_that_hears_another_follower_only_disturbs_nobody(story):
     leader = cluster.wait_until_all_follow()
     away, between = cluster.others(leader)
     expect(story.cli("leader", "off", "-addr", leader.address, "-timeout", "60s").status == 0)
+    transfer(story, between)
+    separate_without_detour(cluster, away, leader)
+    leader.wait_until_ready(60)
+    transfer(story, leader)
     term = leader.client().status().term
-    cluster.separate([leader], [away])
     away.wait_for_status(lambda status: not status.leader_id, 20, "that it misses the leader")
     for number in range(100):
         between.put(f"key-{number}", "value")
@@ -101,7 +116,7 @@ def a_follower_that_hears_another_follower_only_disturbs_nobody(story):
 
 
 @test
-def the_leader_leaves_a_broken_link_unless_it_is_pinned(story):
+def the_leader_leaves_a_link_without_a_detour_unless_it_is_pinned(story):
     cluster = story.cluster(3, **STEADY).start()
     leader = cluster.wait_until_all_follow()
     away, between = cluster.others(leader)
@@ -114,14 +129,14 @@ def the_leader_leaves_a_broken_link_unless_it_is_pinned(story):
         return re.search(r"`phalanx\s+(transfer-leader\s+\S+)`", done.out)
 
     expect(cli("leader", "pin", leader.name).status == 0)
-    cluster.separate([leader], [away])
+    separate_without_detour(cluster, leader, away)
     advice = wait_until(advised_command, 60, "that doctor names the transfer")
     expect(cli(*advice[1].split()).status == 0)
     away.put("key", "after the advised transfer")
 
     expect(cli("leader", "auto").status == 0)
     cluster.heal()
-    cluster.separate([between], [away])
+    separate_without_detour(cluster, between, away)
     away.wait_for_status(lambda status: status.leader_id == leader.name, 60, "that the leader moves by itself")
     away.put("key", "after the automatic transfer")
 
@@ -134,7 +149,7 @@ def a_broken_link_moves_the_leader_to_no_slow_disk(story):
     slow.kill()
     slow.launch(under=with_fault("fdatasync", "delay_enter=500000"))
     term = cluster.wait_level().term
-    cluster.separate([leader], [away])
+    separate_without_detour(cluster, leader, away)
     end = time.monotonic() + 15  # a move would be due after 8 s
     while time.monotonic() < end:
         leader.put("key", "value")

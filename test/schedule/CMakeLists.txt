@@ -6,12 +6,12 @@
 #   mixed      all others: real processes, which use about a quarter of a core
 
 set(computing "^(sim|bootstrap|gossip|members|planted|model|style|check)/")
-set(waiting backup_upkeep cli_events cli_fleet cli_return cluster_disk copies cpu_shortage divergence
+set(waiting backup_upkeep cli_events cli_fleet cli_return cluster_disk copies cpu_shortage detour divergence
   lineage lost_cluster member_lifecycle membership mesh_view monitor ok_to_stop partition
   readiness rebuild restore_cluster space_alerts stream_permissions tokens)
 
 # The long tests, longest first, so that none of them runs alone at the end.
-set(long planted crash mesh examples sim cli_return repair_space dashboard dashboard_cluster divergence
+set(long planted crash mesh examples sim cli_return repair_space dashboard dashboard_cluster divergence detour
   cli_events undo backup first_mistakes cli cli_job large_read backup_upkeep tokens discovery
   restore_cluster monitor docs lineage cli_outage harmless_faults credentials_table damage partition
   membership cli_cluster cli_mirror_safety stream_permissions ok_to_stop stress lost_cluster hostile

@@ -195,9 +195,27 @@ static struct sim_call *find_away(struct sim_node *node, uint64_t number) {
     return NULL;
 }
 
+/* Between two nodes; false: it is lost. */
+static bool way_us(struct sim *sim, size_t from, size_t to, uint64_t *ret_us) {
+    *ret_us = sim_network_way_us(&sim->network, from, to) + sim->network.extra_delay_us[from][to];
+    return sim->network.cuts[from][to] == 0;
+}
+
+static void come_back(void *context, void *data, uint64_t tag);
+
+/* Responds to the client, or to the node that forwarded the call. */
 static void end(struct sim_call *call, const struct sim_answer *answer) {
+    struct sim *sim = call->sim;
+    uint64_t way;
     LIST_REMOVE(call, link);
-    send_answer(call, answer);
+    if (!call->relay) {
+        send_answer(call, answer);
+        return;
+    }
+    if (way_us(sim, call->node, call->relay->number, &way))
+        sim_plan_owned(sim, way, come_back, &sim->nodes[call->relay->number], pack(call, answer),
+                       0);
+    free(call);
 }
 
 static void give_back(struct sim_call *call, struct sim_node *node) {
@@ -258,12 +276,6 @@ static void lose_patience(void *context, void *data, uint64_t tag) {
                                        .node = SIM_NODES_MAX});
 }
 
-/* Between two nodes; false: it is lost. */
-static bool way_us(struct sim *sim, size_t from, size_t to, uint64_t *ret_us) {
-    *ret_us = sim_network_way_us(&sim->network, from, to) + sim->network.extra_delay_us[from][to];
-    return sim->network.cuts[from][to] == 0;
-}
-
 /* ---- Calls ----------------------------------------------------------------------------------- */
 
 static void arrive(void *context, void *data, uint64_t tag) {
@@ -296,8 +308,15 @@ void sim_call_send(struct sim *sim, const struct sim_call *ask) {
 
 void sim_call_forward(struct sim_call *call, struct sim_node *node, raft_id leader) {
     struct sim *sim = node->sim;
-    size_t to = sim_node_of(sim, leader)->number;
     uint64_t now_ms = sim_node_clock_ms(node), way;
+    enum detour_request request = kv_request_is_write(&call->request) ? DETOUR_WRITE : DETOUR_READ;
+    raft_id hop =
+        detours_forward(&node->detours, leader, call->relay ? DETOUR_RELAYED : request, now_ms);
+    if (hop == 0) {
+        give_back(call, node);
+        return;
+    }
+    size_t to = sim_node_of(sim, hop)->number;
     bool is_late = call->replica.deadline_ms <= now_ms;
     uint64_t left_ms = is_late ? 0 : call->replica.deadline_ms - now_ms;
     call->is_away = true;
@@ -307,7 +326,7 @@ void sim_call_forward(struct sim_call *call, struct sim_node *node, raft_id lead
     if (is_late || !way_us(sim, node->number, to, &way))
         return;
     struct sim_call *copy = copy_of(call);
-    copy->replica.is_forwarded = true;
+    copy->replica.is_forwarded = hop == leader;
     copy->is_away = false;
     copy->node = to;
     copy->wait_ms = left_ms;
@@ -321,17 +340,8 @@ void sim_call_answer(struct sim_call *call, struct sim_node *node,
                      const struct kv_response *response) {
     struct sim *sim = node->sim;
     struct sim_answer answer = answer_of(call, node, response);
-    uint64_t way;
     sim_digest(sim, response->status + ((uint64_t)response->revision << 8));
-    LIST_REMOVE(call, link);
-    if (!call->relay) {
-        send_answer(call, &answer);
-        return;
-    }
-    if (way_us(sim, node->number, call->relay->number, &way))
-        sim_plan_owned(sim, way, come_back, &sim->nodes[call->relay->number], pack(call, &answer),
-                       0);
-    free(call);
+    end(call, &answer);
 }
 
 /* Some connections are reset, of others nothing is heard any more. */

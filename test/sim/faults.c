@@ -71,10 +71,11 @@ void sim_faults_close(struct sim_faults *faults) {
 
 static const char *kind_name(enum sim_fault_kind kind) {
     static const char *const names[] = {
-        "crash", "blink",     "blackout",  "pause",     "isolate",   "split",       "partial",
-        "loss",  "late",      "slow disk", "hung disk", "full disk", "broken disk", "rot",
-        "wipe",  "roll back", "loop",      "clock",     "configure", "transfer",    "rules",
-        "night", "clone",     "usurp",     "ambush",    "exile",     "echo",        "glut",
+        "crash",     "blink",       "blackout", "pause", "isolate",   "split",
+        "partial",   "link",        "loss",     "late",  "slow disk", "hung disk",
+        "full disk", "broken disk", "rot",      "wipe",  "roll back", "loop",
+        "clock",     "configure",   "transfer", "rules", "night",     "clone",
+        "usurp",     "ambush",      "exile",    "echo",  "glut",
     };
     _Static_assert(sizeof names / sizeof names[0] == SIM_FAULT_KINDS, "a name for each kind");
     return names[kind];
@@ -230,6 +231,18 @@ static uint64_t split_of(const struct sim *sim, uint64_t pick) {
     return is_cut;
 }
 
+/* Often one of the leader's links. */
+static void cut_link(struct sim *sim, const struct sim_fault *fault, int sign) {
+    size_t one = fault->mark, other = any_node(sim, fault->pick >> 16);
+    uint64_t directions = 1 + (fault->pick >> 40) % 3;
+    if (directions & SIM_OUTBOUND)
+        sim_network_cut(&sim->network, one, other, sign);
+    if (directions & SIM_INBOUND)
+        sim_network_cut(&sim->network, other, one, sign);
+    if (sign > 0 && fault->pick >> 63 && one != other)
+        sim_links_break(sim, one, other);
+}
+
 static void delay(struct sim *sim, const struct sim_fault *fault, int sign) {
     uint64_t extra_us = (fault->pick >> 16) % (2000 * sim->weather.election_ms);
     uint64_t to_whom = fault->pick >> 40;
@@ -259,6 +272,10 @@ static void begin(struct sim *sim, struct sim_fault *fault) {
         return;
     case SIM_SPLIT: cut_some(sim, split_of(sim, pick), +1); return;
     case SIM_PARTIAL: cut_some(sim, pick & pick >> 8, +1); return;
+    case SIM_LINK:
+        fault->mark = victim(sim, pick);
+        cut_link(sim, fault, +1);
+        return;
     case SIM_NIGHT: cut_some(sim, UINT64_MAX, +1); return;
     case SIM_LOSS: sim->network.losses++; return;
     case SIM_LATE:
@@ -326,6 +343,7 @@ static void end(struct sim *sim, struct sim_fault *fault) {
         return;
     case SIM_SPLIT: cut_some(sim, split_of(sim, fault->pick), -1); return;
     case SIM_PARTIAL: cut_some(sim, fault->pick & fault->pick >> 8, -1); return;
+    case SIM_LINK: cut_link(sim, fault, -1); return;
     case SIM_NIGHT:
         let_hours_pass(sim, fault);
         cut_some(sim, UINT64_MAX, -1);

@@ -20,6 +20,7 @@ enum sim_fault_kind {
     SIM_ISOLATE,     /* a node hears nobody, is heard by nobody, or both */
     SIM_SPLIT,       /* two groups */
     SIM_PARTIAL,     /* some directions between some nodes */
+    SIM_LINK,        /* one link, in one or both directions; its connection may be reset */
     SIM_LOSS,        /* of many messages */
     SIM_LATE,        /* what comes from one node comes late */
     SIM_SLOW_DISK,   /* all latencies are many times longer */

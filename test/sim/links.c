@@ -154,7 +154,7 @@ static void send(struct sim *sim, size_t from, size_t to, const struct handshake
 
 /* ---- Held indexes ---------------------------------------------------------------------------- */
 
-static void show(struct sim_node *node, raft_id id, raft_index held_index) {
+void sim_links_show(struct sim_node *node, raft_id id, raft_index held_index) {
     struct sim_shown *shown = &node->shown[sim_node_of(node->sim, id)->number];
     if (start_history_find(&node->party.memory, id) &&
         (shown->id != id || shown->held_index < held_index))
@@ -172,13 +172,14 @@ static void share_held(struct sim *sim, size_t self, size_t absent) {
     const struct sim_node *node = &sim->nodes[self];
     const struct sim_shown *shown = &node->shown[absent];
     const struct handshake_peer *known = start_history_find(&node->party.memory, shown->id);
-    if (!known || known->id != sim->nodes[absent].id || reaches(sim, self, absent))
+    if (!known || known->id != sim->nodes[absent].id || reaches(sim, self, absent) ||
+        detours_relay(&node->detours, known->id, sim_node_clock_ms(node)) != 0)
         return;
     for (size_t other = 0; other < sim->weather.node_count; other++) {
         if (!reaches(sim, self, other))
             continue;
         start_history_learn_held(&sim->nodes[other].party.memory, known->id, known->held);
-        show(&sim->nodes[other], known->id, shown->held_index);
+        sim_links_show(&sim->nodes[other], known->id, shown->held_index);
     }
 }
 
@@ -316,6 +317,10 @@ static void settle(struct sim *sim, size_t self, size_t other) {
                  sim, NULL, tag_of(sim, self, other));
     if (handshake_take_note(handshake, &id, &pair))
         note(sim, self, other, id, pair);
+    if (handshake->state == HANDSHAKE_OPEN && !end->is_open && !is_copy(self) && !is_copy(other)) {
+        end->is_open = true;
+        detours_connected(&sim->nodes[self].detours, handshake);
+    }
     if (handshake_state_is_refusal(handshake->state) && !end->is_refused) {
         end->is_refused = true;
         heed(sim, self, other);
@@ -412,7 +417,7 @@ void sim_links_down(struct sim *sim, size_t party) {
 void sim_links_sending(struct sim_node *node, const struct raft_message *message) {
     start_history_sending(&node->party.memory, message);
     if (message->kind == RAFT_HEARTBEAT)
-        show(node, message->to, message->heartbeat.commit_index);
+        sim_links_show(node, message->to, message->heartbeat.commit_index);
 }
 
 uint64_t sim_links_let_out(struct sim_node *node, raft_id to) {
@@ -433,14 +438,23 @@ bool sim_links_let_in(struct sim_node *node, const struct sim_message *message) 
     const struct raft_message *raft = &message->replica.message;
     size_t other = sim_node_of(node->sim, raft->from)->number;
     const struct sim_link *link = link_of(node->sim, node->number, other);
-    bool is_noted = sim_disk_has_noted(&node->disk, raft->from, message->start);
-    if (!link->is_up || link->number != message->link_number)
+    bool is_noted = sim_disk_has_noted(&node->disk, raft->from, message->stamp.start);
+    if (!link->is_up || link->number != message->stamp.link_number)
         return is_noted && raft->to == node->id && !node->is_rolled_back;
     bool is_let_in = handshake_lets_in(&end_of(node->sim, node->number, other)->handshake, raft);
     if (is_let_in && !is_noted && !node->sim->options.is_blind)
         sim_fail(node->sim, "node %zu lets node %zu in before its disk holds that start",
                  node->number, other);
-    if (is_let_in)
-        show(node, raft->from, raft->held_index);
+    if (is_let_in) {
+        sim_links_show(node, raft->from, raft->held_index);
+        detours_heard(&node->detours, raft->from, sim_node_clock_ms(node));
+    }
     return is_let_in;
+}
+
+const struct handshake *sim_links_handshake(struct sim_node *node, size_t other, uint64_t number) {
+    const struct sim_link *link = link_of(node->sim, node->number, other);
+    return link->is_up && link->number == number
+               ? &end_of(node->sim, node->number, other)->handshake
+               : NULL;
 }

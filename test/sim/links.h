@@ -27,6 +27,7 @@ struct sim_end {
     size_t count;
     uint64_t arrival_us; /* of the last hello on its way here */
     bool is_refused;     /* and that was acted on */
+    bool is_open;        /* likewise */
     bool is_waiting;     /* to look again whether they can be taken */
 };
 
@@ -66,5 +67,11 @@ void sim_links_noted(struct sim_node *node, raft_id id, struct handshake_pair pa
  * arrives may come in. */
 uint64_t sim_links_let_out(struct sim_node *node, raft_id to);
 bool sim_links_let_in(struct sim_node *node, const struct sim_message *message);
+
+/* The node's end of a connection to node `other`; NULL: that connection is over. */
+const struct handshake *sim_links_handshake(struct sim_node *node, size_t other, uint64_t number);
+
+/* For the checks of copies: a peer has reported a held index to the node. */
+void sim_links_show(struct sim_node *node, raft_id id, raft_index held_index);
 
 #endif

@@ -33,11 +33,11 @@ void sim_network_cut_node(struct sim_network *network, size_t node, uint64_t dir
 }
 
 static void arrive(void *context, void *data, uint64_t tag) {
-    struct sim *sim = context;
+    struct sim_node *to = context;
     struct sim_message *message = data;
+    bool is_direct = message->replica.message.from_nonce == 0;
     (void)tag;
-    struct sim_node *to = sim_node_of(sim, message->replica.message.to);
-    if (to->replica && sim_links_let_in(to, message))
+    if (to->replica && (is_direct ? sim_links_let_in : sim_detours_let_in)(to, message))
         sim_node_post(to, &message->replica.event);
     else
         free(message);
@@ -52,8 +52,7 @@ static struct sim_message *copy_of(const struct raft_message *message,
     struct sim_message *copy = malloc(sizeof *copy + count * sizeof *entries + payload_bytes);
     CHECK(copy);
     copy->replica = (struct replica_message){.event.kind = REPLICA_MESSAGE, .message = *message};
-    copy->link_number = stamp->link_number;
-    copy->start = stamp->start;
+    copy->stamp = *stamp;
     if (message->kind != RAFT_APPEND)
         return copy;
     struct raft_entry *copies = (struct raft_entry *)(copy + 1);
@@ -105,18 +104,18 @@ static bool is_lost(struct sim_network *network, size_t from, size_t to) {
     return network->cuts[from][to] > 0 || sim_random_ppm(&network->random, loss_ppm);
 }
 
-void sim_network_send(struct sim_network *network, const struct raft_message *message,
+void sim_network_send(struct sim_network *network, raft_id hop, const struct raft_message *message,
                       const struct raft_entry *entries, size_t count,
                       const struct sim_stamp *stamp) {
-    size_t from = sim_node_of(network->sim, message->from)->number;
-    size_t to = sim_node_of(network->sim, message->to)->number;
+    size_t from = stamp->sender;
+    size_t to = sim_node_of(network->sim, hop)->number;
     bool is_double = sim_random_ppm(&network->random, network->sim->weather.double_ppm);
     for (int i = 0; i <= is_double; i++) {
         if (is_lost(network, from, to))
             continue;
         uint64_t delay_us =
             arrival_of(network, from, to, message->kind == RAFT_APPEND) - network->sim->now_us;
-        sim_plan_owned(network->sim, delay_us, arrive, network->sim,
+        sim_plan_owned(network->sim, delay_us, arrive, &network->sim->nodes[to],
                        copy_of(message, entries, count, stamp), 0);
     }
 }

@@ -12,15 +12,16 @@ struct sim;
 
 /* Over which connection a message was sent, and in which life of its sender. */
 struct sim_stamp {
+    size_t sender; /* the node at the other end of the connection: a relay, if it has one */
     uint64_t link_number;
     struct handshake_pair start;
+    uint64_t receiver_life; /* when it was sent */
 };
 
 /* A message on its way, in one piece of memory with its entries and their payloads. */
 struct sim_message {
     struct replica_message replica; /* first: the replica gives it back as this */
-    uint64_t link_number;
-    struct handshake_pair start;
+    struct sim_stamp stamp;
 };
 
 struct sim_network {
@@ -40,8 +41,8 @@ void sim_network_open(struct sim_network *network, struct sim *sim);
 /* How long something takes from one node to another, before faults. */
 uint64_t sim_network_way_us(struct sim_network *network, size_t from, size_t to);
 
-/* Borrows all for the call. */
-void sim_network_send(struct sim_network *network, const struct raft_message *message,
+/* To `hop`, the receiver or a relay. Borrows all for the call. */
+void sim_network_send(struct sim_network *network, raft_id hop, const struct raft_message *message,
                       const struct raft_entry *entries, size_t count,
                       const struct sim_stamp *stamp);
 

@@ -5,6 +5,7 @@
 
 #include "replica/internal.h"
 #include "sim/copies.h"
+#include "sim/detours.h"
 #include "sim/disk.h"
 #include "sim/transfer.h"
 #include "sim/watcher.h"
@@ -57,6 +58,8 @@ struct sim_node {
     bool is_rolled_back;    /* its disk was set back to an earlier start */
     struct sim_disk *image; /* what it will be set back to; or NULL */
     struct sim_party party;
+    struct detours detours;
+    uint64_t ping_at_ms;                   /* on its own clock */
     struct sim_shown shown[SIM_NODES_MAX]; /* by each other node, since this one's start */
     uint64_t leader_since_us;              /* when `party.memory.leader` changed */
     uint64_t started_ms;                   /* on its own clock */
@@ -82,6 +85,9 @@ void sim_node_leap(struct sim_node *node, uint64_t us); /* so much passes on its
 
 /* An event for its next step; the node is up. */
 void sim_node_post(struct sim_node *node, struct replica_event *event);
+
+/* Something may be due: it takes a step soon, unless it is frozen. */
+void sim_node_wake(struct sim_node *node);
 
 /* Its connection to a peer has broken, and it notices if it runs. */
 void sim_node_lose(struct sim_node *node, raft_id peer);

@@ -43,6 +43,7 @@ struct sim_result {
     size_t fault_count;
     size_t op_count;
     size_t local_read_count; /* under a read lease */
+    size_t relayed_count;    /* messages that were taken from a relay */
     size_t install_count;
     size_t partial_count; /* starts with a partly applied entry that no node had finished */
     bool is_torn;      /* some revisions were never seen, and what came after them was not judged */

@@ -120,6 +120,23 @@ static void no_copy_passes_for_a_move_in_a_healthy_cluster(void **state) {
     assert_true(stopped_count > 0);
 }
 
+static void cut_links_and_restart(struct sim_weather *weather) {
+    weather->fault_kinds = UINT64_C(1) << SIM_LINK | UINT64_C(1) << SIM_BLINK;
+    weather->fault_gap_us = 400000;
+    weather->forwards_percent = 100;
+}
+
+static void messages_go_around_cut_links_while_nodes_restart(void **state) {
+    (void)state;
+    size_t relayed_count = 0;
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct sim_result result;
+        run_directed(seed, seed % 2 == 0 ? 3 : 5, cut_links_and_restart, &result);
+        relayed_count += result.relayed_count;
+    }
+    assert_true(relayed_count > 100);
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(clusters_of_any_size_hold_their_promises),
@@ -130,6 +147,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(faults_can_be_left_out),
         cmocka_unit_test(a_sole_node_finishes_a_partly_applied_entry_after_a_crash),
         cmocka_unit_test(no_copy_passes_for_a_move_in_a_healthy_cluster),
+        cmocka_unit_test(messages_go_around_cut_links_while_nodes_restart),
     };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);

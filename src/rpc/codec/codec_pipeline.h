@@ -20,6 +20,7 @@ struct rpc__pipelined_request {
     uint64_t timeout_ms; /* 0: not given */
     struct bytes caller; /* signed; empty: authentication is not enabled */
     struct bytes sender; /* between nodes: rpc__sender_encode() */
+    bool is_detour;      /* between nodes: the receiver forwards it to the leader */
 };
 
 /* With `has_more` only `id` and `message` are set. */

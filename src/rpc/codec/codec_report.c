@@ -38,6 +38,7 @@ static void map_member(struct rpc__map *m, phalanx_v1_MemberReport *message,
     RPC__MAP_TEXT(MemberReport, name, member->name);
     RPC__MAP(MemberReport, is_voter, member->is_voter);
     RPC__MAP(MemberReport, is_connected, member->is_connected);
+    RPC__MAP(MemberReport, relay, member->relay);
     RPC__MAP_KNOWN(MemberReport, round_trip_us, member->trip_us);
     RPC__MAP_KNOWN(MemberReport, age_ms, member->digest_age_ms);
     if (m->is_decoding || member->digest_age_ms != NODE_UNKNOWN)

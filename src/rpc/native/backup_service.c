@@ -16,7 +16,7 @@ void rpc__backup_on_call(struct rpc_call *call) {
     enum status status = handlers->on_backup
                              ? handlers->on_backup(handlers->context, ticket, &taking)
                              : STATUS_PRECONDITION;
-    if (status == STATUS_UNAVAILABLE && !rpc_call_is_forwarded(call)) {
+    if (status == STATUS_UNAVAILABLE && rpc_call_may_be_forwarded(call)) {
         rpc__call_relay(call, 0);
         return;
     }

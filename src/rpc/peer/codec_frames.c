@@ -192,6 +192,8 @@ void rpc__map_raft(struct rpc__map *m, phalanx_v1_RaftMessage *message, struct r
     RPC__MAP(RaftMessage, to, raft->to);
     RPC__MAP_NUMBER(RaftMessage, term, raft->term);
     RPC__MAP(RaftMessage, held_index, raft->held_index);
+    RPC__MAP(RaftMessage, from_nonce, raft->from_nonce);
+    RPC__MAP(RaftMessage, to_nonce, raft->to_nonce);
     switch (raft->kind) {
     case RAFT_PRE_VOTE: MAP_BODY(pre_vote, map_vote); break;
     case RAFT_PRE_VOTE_ANSWER: MAP_BODY(pre_vote_answer, map_vote_answer); break;

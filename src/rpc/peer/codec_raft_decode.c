@@ -79,6 +79,7 @@ static void take_frame(struct rpc__map *m, phalanx_v1_Frame *message, struct rpc
     case phalanx_v1_Frame_kind_request:
         frame->kind = RPC__FRAME_REQUEST;
         RPC__MAP_CHILD(Frame, request, rpc__map_request, &frame->request);
+        frame->request.is_detour = RPC__GET(Frame, is_detour);
         return;
     case phalanx_v1_Frame_kind_response:
         frame->kind = RPC__FRAME_RESPONSE;

@@ -5,6 +5,7 @@
 #include "os/clock.h"
 #include "rpc/peer/link.h"
 #include "rpc/transport/congestion.h"
+#include "rpc/transport/knock.h"
 
 /* The probe follows after this fraction of the RTT. TCP allows a quarter for reordering anyway. */
 #define PROBE_SHARE 8
@@ -35,4 +36,19 @@ void rpc__link_path_sent(struct rpc_link *link) {
 
 bool rpc_link_lacks_bbr(const struct rpc_link *link) {
     return atomic_load(&link->lacks_bbr);
+}
+
+/* The lock keeps the call from ending meanwhile, as in the next function. */
+bool rpc_link_is_receiving(struct rpc_link *link, uint64_t within_ms) {
+    pthread_mutex_lock(&link->lock);
+    bool is_so = !link->is_down && !rpc__congestion_is_silent(link->grpc, within_ms);
+    pthread_mutex_unlock(&link->lock);
+    return is_so;
+}
+
+bool rpc_link_knock(struct rpc_link *link, uint64_t within_ms, struct rpc_knock *ret_knock) {
+    pthread_mutex_lock(&link->lock);
+    bool has_knocked = !link->is_down && rpc__knock(link->grpc, within_ms, ret_knock);
+    pthread_mutex_unlock(&link->lock);
+    return has_knocked;
 }

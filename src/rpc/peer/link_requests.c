@@ -57,6 +57,7 @@ static grpc_slice encode_request(struct rpc_call *call, uint64_t id, uint64_t ti
         .message = rpc__call_body(call),
         .timeout_ms = timeout_ms,
         .sender = rpc__sender_encode(call, sender),
+        .is_detour = call->takes_detour,
     };
     if (rpc__caller_sign(call, caller))
         request.caller = bytes_of_text(caller);
@@ -321,6 +322,7 @@ void rpc__link_take_request(struct rpc_link *link, const struct rpc__pipelined_r
     grpc_slice_unref(message);
     question->needs_probe = needs_probe(call);
     call->is_forwarded = true;
+    call->is_on_detour = request->is_detour && atomic_load(&link->node.is_trusted);
     if (link->endpoint == NULL || atomic_load(&link->node.is_trusted))
         rpc__sender_take(call, request->sender);
     call->deadline = rpc__deadline_after(request->timeout_ms);

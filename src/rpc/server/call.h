@@ -108,6 +108,8 @@ struct rpc_call {
     void *asker;
     const struct rpc__origin *origin; /* the stream behind an internal call; may be NULL */
     bool is_forwarded;                /* an internal call that came over a peer link */
+    bool is_on_detour;                /* and its sender does not reach the leader */
+    bool takes_detour;                /* rpc_call_take_detour() */
     bool is_pipelined;                /* an internal call that counts as a separate call */
 
     bool has_awaited_start;      /* it arrived before this node was ready, and has waited */

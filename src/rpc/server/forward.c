@@ -6,10 +6,28 @@
 #include "rpc/server/send.h"
 #include "rpc/transport/checksum.h"
 
+/* The values of the mark RPC__FORWARDED. */
+#define TO_LEADER "1"
+#define TO_RELAY "detour"
+
+void rpc_call_take_detour(struct rpc_call *call, bool is_so) {
+    call->takes_detour = is_so;
+}
+
+bool rpc_call_is_on_detour(const struct rpc_call *call) {
+    return call->is_on_detour || bytes_equal(rpc__metadata_find(&call->metadata, RPC__FORWARDED),
+                                             bytes_of_text(TO_RELAY));
+}
+
+bool rpc_call_may_be_forwarded(const struct rpc_call *call) {
+    return !rpc_call_is_forwarded(call) || rpc_call_is_on_detour(call);
+}
+
 /* Returns the number of marks. The caller releases their values. */
-static size_t mark_as_forwarded(const char *ticket, grpc_metadata ret_marks[static 2]) {
+static size_t mark_as_forwarded(const char *way, const char *ticket,
+                                grpc_metadata ret_marks[static 2]) {
     ret_marks[0] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__FORWARDED),
-                                   .value = grpc_slice_from_static_string("1")};
+                                   .value = grpc_slice_from_static_string(way)};
     ret_marks[1] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__TICKET),
                                    .value = grpc_slice_from_copied_string(ticket)};
     return 2;
@@ -23,7 +41,7 @@ enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
     if (call->method->path == NULL)
         return STATUS_INVALID;
     grpc_metadata marks[RPC__CLIENT_METADATA_MAX];
-    size_t count = mark_as_forwarded(ticket, marks);
+    size_t count = mark_as_forwarded(call->takes_detour ? TO_RELAY : TO_LEADER, ticket, marks);
     marks[count++] = rpc__checksum_metadata(rpc__call_body(call));
     if (rpc__caller_sign(call, caller))
         marks[count++] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__CALLER),
@@ -47,7 +65,7 @@ enum status rpc_client_request_transfer(struct rpc_client *client, raft_id membe
                                         const char *ticket, uint64_t timeout_ms, void *tag) {
     const struct rpc_change change = {.kind = RPC_CHANGE_TRANSFER, .member.id = member};
     grpc_metadata marks[2];
-    size_t count = mark_as_forwarded(ticket, marks);
+    size_t count = mark_as_forwarded(TO_LEADER, ticket, marks);
     enum status status =
         rpc__client_start(client, "/phalanx.v1.ClusterService/TransferLeadership",
                           rpc__change_encode(&change), timeout_ms, marks, count, tag);
@@ -61,6 +79,11 @@ void rpc_keep_forwarded(struct rpc_call *call, const struct rpc_completion *comp
                                              ? (grpc_status_code)outcome->code
                                              : GRPC_STATUS_UNKNOWN,
                                  .is_not_applied = outcome->is_not_applied};
+    if (rpc_call_is_on_detour(call)) { /* its sender waits for the entry too */
+        answer.index = outcome->index;
+        answer.term = outcome->term;
+        answer.cluster_id = outcome->cluster_id;
+    }
     if (outcome->code == RPC_OK) {
         answer.body = grpc_slice_from_copied_buffer((const char *)completion->body.data,
                                                     completion->body.len);

@@ -56,3 +56,15 @@ bool rpc__congestion_is_silent(grpc_call *call, uint64_t for_ms) {
     rpc__connections_visit(call, find_silence, &silent_ms);
     return silent_ms >= for_ms && silent_ms != UINT64_MAX;
 }
+
+static void find_unacknowledged(void *context, int fd) {
+    uint64_t *waited_ms = context;
+    const struct tcp_info info = info_of(fd);
+    *waited_ms = least(*waited_ms, info.tcpi_unacked > 0 ? info.tcpi_last_ack_recv : 0);
+}
+
+bool rpc__congestion_is_unacknowledged(grpc_call *call, uint64_t for_ms) {
+    uint64_t waited_ms = UINT64_MAX;
+    rpc__connections_visit(call, find_unacknowledged, &waited_ms);
+    return waited_ms >= for_ms && waited_ms != UINT64_MAX;
+}

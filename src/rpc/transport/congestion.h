@@ -19,5 +19,8 @@ bool rpc__congestion_is_distant(int fd);
 /* Whether TCP has received no data from the other end of a call for this long. That tells a dead
  * peer from a large message on a slow link. */
 bool rpc__congestion_is_silent(grpc_call *call, uint64_t for_ms);
+/* Whether data waits for an acknowledgment, and none has come for this long. A kernel acknowledges
+ * for a process that stands still. */
+bool rpc__congestion_is_unacknowledged(grpc_call *call, uint64_t for_ms);
 
 #endif

@@ -78,6 +78,22 @@ static void carries_the_space_with_and_without_a_backup(void **state) {
     }
 }
 
+static void carries_detours_and_waiting_members(void **state) {
+    (void)state;
+    struct node_digest digest = sample, back;
+    digest.detour_count = 1;
+    digest.detours[0] = (struct node_detour){.identity = 5, .relay = 6, .us = 7};
+    digest.waiting_count = 1;
+    digest.waiting[0] = 8;
+    size_t len = digest_encode(&digest, bytes, DIGEST_BYTES_MAX);
+    assert_int_equal(digest_decode(bytes_of(bytes, len), &back), STATUS_OK);
+    assert_true(back.detour_count == 1 && back.waiting_count == 1 && back.waiting[0] == 8);
+    assert_memory_equal(back.detours, digest.detours, sizeof back.detours[0]);
+    assert_false(back.archive.is_enabled);
+    assert_int_equal(digest_decode(bytes_of(bytes, len - 1), &back), STATUS_CORRUPT);
+    memset(bytes, 0, sizeof bytes); /* the next case reads past the end of its digest */
+}
+
 static void ignores_what_a_later_version_appends(void **state) {
     (void)state;
     struct node_digest back;
@@ -124,6 +140,7 @@ static void fits_with_the_longest_texts(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(comes_back_as_it_was),
+        cmocka_unit_test(carries_detours_and_waiting_members),
         cmocka_unit_test(ignores_what_a_later_version_appends),
         cmocka_unit_test(refuses_what_is_cut_off),
         cmocka_unit_test(refuses_texts_roles_and_rows_that_are_too_large),

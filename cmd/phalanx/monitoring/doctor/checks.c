@@ -110,16 +110,29 @@ static void check_pages(struct doctor *d, const struct doctor_member *m) {
     failure_print(&p->action, "try again, with a longer -timeout");
 }
 
+/* The member through which `m` reaches the one that `view` shows; NULL: none. */
+static const struct node_member *relay_of(const struct doctor_member *m,
+                                          const struct node_member *view) {
+    return view && view->relay != 0 ? node_member_find(m->report, view->relay) : NULL;
+}
+
 static void check_link(struct doctor *d, const struct doctor_member *a,
                        const struct doctor_member *b) {
     const struct node_member *there = view_of(a, b);
     const struct node_member *back = view_of(b, a);
-    if ((!there || there->is_connected) && (!back || back->is_connected))
+    bool are_connected = (!there || there->is_connected) && (!back || back->is_connected);
+    const struct node_member *relay = relay_of(a, there) ? relay_of(a, there) : relay_of(b, back);
+    if (are_connected && !relay)
         return;
     const char *reason = *a->status.peer_problem ? a->status.peer_problem : b->status.peer_problem;
     struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "partition", a->name);
-    failure_print(&p->text, "%s and %s both run, but are not connected%s%s", a->name, b->name,
-                  *reason ? ": " : "", reason);
+    if (are_connected)
+        failure_print(&p->text,
+                      "the link between %s and %s is broken, so they take a detour through %s%s%s",
+                      a->name, b->name, relay->name, *reason ? ": " : "", reason);
+    else
+        failure_print(&p->text, "%s and %s both run, but are not connected%s%s", a->name, b->name,
+                      *reason ? ": " : "", reason);
     doctor_advise(p, "PhalanxLinkBroken");
     if (strstr(reason, "TLS") || strstr(reason, "certificate") || strstr(reason, "_KEY"))
         failure_print(&p->action, "%s, and their certificates and keys", p->action.text);
