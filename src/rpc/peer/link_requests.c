@@ -17,6 +17,7 @@
 #include "rpc/server/send.h"
 #include "rpc/server/stream.h"
 #include "rpc/server/use.h"
+#include "rpc/transport/message_paths.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -53,7 +54,8 @@ static grpc_slice encode_request(struct rpc_call *call, uint64_t id, uint64_t ti
     uint8_t sender[RPC__SENDER_BYTES_MAX];
     struct rpc__pipelined_request request = {
         .id = id,
-        .method = bytes_of_text(call->method->path),
+        .method =
+            bytes_of_text(rpc__path_for_message(call->method->path, call->request.sender.message)),
         .message = rpc__call_body(call),
         .timeout_ms = timeout_ms,
         .sender = rpc__sender_encode(call, sender),

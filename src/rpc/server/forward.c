@@ -5,6 +5,7 @@
 #include "rpc/server/caller.h"
 #include "rpc/server/send.h"
 #include "rpc/transport/checksum.h"
+#include "rpc/transport/message_paths.h"
 
 /* The values of the mark RPC__FORWARDED. */
 #define TO_LEADER "1"
@@ -54,8 +55,9 @@ enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
                                                                    sender.len)};
     if (call->request.page_bytes > 0 && call->origin == NULL)
         marks[count++] = rpc__page_bytes_metadata(call->request.page_bytes);
-    enum status status = rpc__client_start(client, call->method->path, rpc__call_message_ref(call),
-                                           timeout_ms, marks, count, tag);
+    const char *path = rpc__path_for_message(call->method->path, call->request.sender.message);
+    enum status status =
+        rpc__client_start(client, path, rpc__call_message_ref(call), timeout_ms, marks, count, tag);
     for (size_t i = 0; i < count; i++)
         grpc_slice_unref(marks[i].value);
     return status;
