@@ -1,10 +1,10 @@
 #include "phalanx/config/run/saved.h"
 
 #include "base/mix.h"
-#include "os/directory_sync.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/context_file.h"
 #include "phalanx/shared/mirrors/file_name.h"
+#include "phalanx/shared/new_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -117,30 +117,25 @@ void run_saved_load(struct run_saved *saved, struct run_values *ret_values) {
 
 /* ---- Storing --------------------------------------------------------------------------------- */
 
-static bool write_file(const struct run_saved *saved, const struct run_values *v, int fd) {
-    FILE *file = fdopen(fd, "w");
-    CHECK(file != NULL);
+/* Errors stay in the stream. */
+static void write_values(const struct run_saved *saved, const struct run_values *v, FILE *file) {
     (void)fprintf(file, HEAD_FORMAT, saved->checksum, v->revision, v->len);
     for (size_t i = 0; i < saved->folder_count; i++)
         (void)fprintf(file, FOLDER_FORMAT, v->versions[i], v->last_changes[i]);
     (void)fwrite(v->block, 1, v->len, file);
-    bool is_written = fflush(file) == 0 && !ferror(file) && fsync(fd) == 0;
-    return fclose(file) == 0 && is_written;
 }
 
 void run_saved_store(struct run_saved *saved, const struct run_values *values) {
-    char temporary[PATH_MAX + sizeof ".XXXXXX"];
+    struct cli_new_file file;
     if (saved->checksum == checksum_of(saved, values))
         return;
     saved->checksum = checksum_of(saved, values);
-    (void)snprintf(temporary, sizeof temporary, "%s.XXXXXX", saved->path);
-    int fd = mkostemp(temporary, O_CLOEXEC); /* with mode 600 */
-    if (fd >= 0 && write_file(saved, values, fd) && rename(temporary, saved->path) == 0 &&
-        directory_sync_parent(saved->path) == STATUS_OK)
-        return;
-    cli_error("run: warning: cannot keep the values in %s: %s. A start during an outage needs "
-              "them; -dir chooses another directory",
-              saved->path, strerror(errno));
-    if (fd >= 0)
-        (void)unlink(temporary);
+    bool is_open = cli_new_file_open(&file, saved->path, 0600);
+    if (is_open)
+        write_values(saved, values, file.stream);
+    if (!is_open || !cli_new_file_publish(&file, saved->path))
+        cli_error("run: warning: cannot keep the values in %s: %s. A start during an outage needs "
+                  "them; -dir chooses another directory",
+                  saved->path, strerror(errno));
+    cli_new_file_close(&file);
 }
