@@ -1,9 +1,12 @@
 """The leader dies, again and again, while clients write and read through all nodes."""
 
+import time
+
 from support import expect, main, test
+from support.cluster import STEADY
 from support.history import OK, Clients, History
 from support.server import with_fault
-from support.story import wait_until
+from support.story import is_soon, wait_until
 
 
 @test
@@ -23,6 +26,50 @@ def nothing_acknowledged_is_lost_when_the_leader_is_killed(story):
     clients.stop()
     story.say(history, clients.failures)
     history.expect_all_well(cluster)
+
+
+def failover_s(cluster):
+    """Kills the leader. Voters that have promised silence wait 0.8 election timeouts from the last heartbeat."""
+    leader = cluster.leader()
+    for node in cluster:
+        node.get("key")  # the leader confirms it by a heartbeat round
+    began = time.monotonic()
+    leader.kill()
+    cluster.leader(among=cluster.others(leader))
+    return time.monotonic() - began
+
+
+@test
+def a_killed_leader_is_replaced_long_before_the_election_timeout(story):
+    taken_s = failover_s(story.cluster(3, TICK_MS=100, ELECTION=300).start())
+    expect(is_soon(taken_s, 2), taken_s)
+
+
+@test
+def with_a_read_rule_the_voters_wait_for_the_leases_of_a_killed_leader(story):
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.leader()
+    expect((done := story.cli("reads", "set", "everywhere", "-addr", leader.address)).status == 0, done)
+    for node in cluster.others(leader):
+        wait_until(lambda: node.get("key") is not None and node.metric("phalanx_reads_local_total") > 0,  # noqa: B023
+                   60, "a read under a lease")
+    taken_s = failover_s(cluster)
+    expect(taken_s > 2, taken_s)
+
+
+@test
+def a_reset_of_one_followers_connections_deposes_nobody(story):
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.leader()
+    term = leader.status().term
+    for node in cluster.others(leader) * 2:
+        losses = node.log().count('msg="peer lost"')
+        cluster.links.cut([leader.name], [node.name])
+        wait_until(lambda: node.log().count('msg="peer lost"') > losses, 60, "the reset")  # noqa: B023
+        cluster.heal()
+        wait_until(lambda: node.log().count('msg="peer found"') >= losses + 3, 60, "a connection")  # noqa: B023
+        node.put("key", "value")
+    expect(cluster.leader() is leader and leader.status().term == term, leader.log())
 
 
 @test

@@ -188,5 +188,16 @@ def peers_reconnect_with_renewed_certificates(story):
     tls.wait_for(members[0])
 
 
+def segment_bytes(node):
+    with socket.create_connection(("127.0.0.1", int(node.address.rpartition(":")[2]))) as connection:
+        return connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG)
+
+
+@test
+def only_a_node_with_a_region_asks_for_small_segments(story):
+    expect(segment_bytes(story.server(NODE_REGION="lhr").start()) <= 1220)
+    expect(segment_bytes(story.server().start()) > 1500)
+
+
 if __name__ == "__main__":
     main()

@@ -90,8 +90,10 @@ static void carries_heartbeats(void **state) {
     struct raft_message heartbeat = message_of(RAFT_HEARTBEAT);
     heartbeat.heartbeat.round = 5;
     heartbeat.heartbeat.commit_index = 70;
+    heartbeat.heartbeat.needs_no_lease = heartbeat.heartbeat.is_successor = true;
     struct raft_message back = round_trip(&heartbeat, NULL, 0);
     assert_int_equal(back.heartbeat.round, 5);
+    assert_true(back.heartbeat.needs_no_lease && back.heartbeat.is_successor);
     assert_int_equal(back.heartbeat.commit_index, 70);
     struct raft_message answer = message_of(RAFT_HEARTBEAT_ANSWER);
     answer.heartbeat_answer.round = 5;
