@@ -165,7 +165,7 @@ def a_corrected_command_runs_without_a_change(story):
 def a_large_prefix_settles_conflicts_and_survives_a_torn_manifest(story):
     sh, out = Site(story), story.directory / "out"
     write(sh, *(f"put c-/{name} x" for name in FILLER))
-    mirror = Background(story, sh.address, "mirror", "c-", out, "-exec", "echo at $PHALANX_MIRROR_REVISION")
+    mirror = Background(story, sh.address, "mirror", "c-", out, "-prefix", "-exec", "echo at $PHALANX_MIRROR_REVISION")
     mirror.wait_for("at 2")
     for changes, files in ((["put c-/a 1"], {"a": "1"}), (["put c-/a/b 2", "put c-/z 1"], {"a": "1", "z": "1"}),
                            (["delete c-/a"], {"a/b": "2", "z": "1"}), (["put c-z 1", "delete c-/a/b"], {"z": "1"}),
@@ -178,7 +178,7 @@ def a_large_prefix_settles_conflicts_and_survives_a_torn_manifest(story):
     with next(out.glob("*/.manifest")).open("ab") as manifest:
         manifest.write(b"0123")
     write(sh, "delete c-/ --prefix")
-    sh.ok("mirror", "c-", str(out), "-once", "-timeout", "60s")
+    sh.ok("mirror", "c-", str(out), "-prefix", "-once", "-timeout", "60s")
     expect(files_in(out) == {})
 
 

@@ -230,7 +230,7 @@ def a_prefix_means_the_folder_unless_it_ends_with_a_separator(story):
     revision = write(sh, "put c/app2/a 2", "put c/app/b 2")
     mirror.wait_for(f"has revision {revision}")
     expect(files_in(out) == FILLER | {"a": "1", "b": "2"}, files_in(out))
-    sh.ok("mirror", "c/app-", str(story.directory / "other"), "-once")
+    sh.ok("mirror", "c/app-", str(story.directory / "other"), "-prefix", "-once")
     expect(files_in(story.directory / "other") == {"secrets/password": "1"})
 
 

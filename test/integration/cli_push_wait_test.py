@@ -318,7 +318,7 @@ def mirrors_of_parents_and_subfolders_count_and_a_skipped_key_fails(story):
 @test
 def a_mirror_whose_prefix_is_a_part_of_a_file_name_is_awaited(story):
     fleet = Fleet(story)
-    fleet.host("web", "-check", "! grep -s typo web/site", prefix="c/web-")
+    fleet.host("web", "-check", "! grep -s typo web/site", "-prefix", prefix="c/web-")
     for files, status in ({"web-site": "typo"}, ERROR), ({"web-site": "1"}, OK), ({"a": "1"}, OK):
         fleet.edit(files)
         fleet.push(status)

@@ -43,7 +43,7 @@ def du_sums_live_keys_and_history_by_folder(story):
     expect(lines[-1][-2:] == ["gone/a", "(deleted)"], lines)
     expect(sh.json("du", "/r")["folders"][0]["folder"] == "/r/pods/")
     expect(b" \\xff\\n/\n" in sh.ok("du", *PATIENCE))
-    expect(sh.json("du", "-hex", "ff", *PATIENCE)["largest_keys"][0]["key_hex"] == "ff0a2f6b")
+    expect(sh.json("du", "-hex", "ff", "-prefix", *PATIENCE)["largest_keys"][0]["key_hex"] == "ff0a2f6b")
     sh.fails(USAGE, "du", "k" * 481, says=["480"])
 
     client.current_status()

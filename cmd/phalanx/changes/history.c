@@ -91,6 +91,7 @@ static enum cli_exit print_compacted(struct history *h) {
         const struct kv_event oldest = h->versions->event;
         end = cli_origins_visit(past->caller, "history", &oldest, 1, keep, h, &(size_t){0});
     }
+    past->has_result = h->count > 0 || (end == CLI_EXIT_OK && cli_past_has_changes(past));
     if (end == CLI_EXIT_OK)
         cli_past_open_backup(past, past->flags->cluster_id, 1);
     while (past->backup == CLI_BACKUP_MORE &&

@@ -1,9 +1,12 @@
 /* du: what fills the store. */
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/folder/place.h"
 #include "phalanx/shared/inspect.h"
 
 #include <inttypes.h>
+
+#define KEYS_DEFAULT ((size_t)10) /* as in inspect.proto */
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
@@ -100,6 +103,82 @@ static void print(const struct cli_flags *flags, struct bytes prefix,
     print_keys(&inspected->usage, flags->encoding);
 }
 
+/* ---- The command ----------------------------------------------------------------------------- */
+
+struct du {
+    const struct cli_flags *flags;
+    struct cli_place place;
+    struct arena arena;
+};
+
+static bool is_empty(const struct kv_usage *usage) {
+    return usage->keys + usage->deleted_keys == 0;
+}
+
+static uint64_t bytes_of_usage(const struct kv_usage *usage) {
+    return usage->live_bytes + usage->history_bytes;
+}
+
+static void add_sums(struct kv_usage *sums, const struct kv_usage *usage) {
+    sums->keys += usage->keys;
+    sums->live_bytes += usage->live_bytes;
+    sums->deleted_keys += usage->deleted_keys;
+    sums->old_versions += usage->old_versions;
+    sums->history_bytes += usage->history_bytes;
+}
+
+/* Adds the key of the name to the report of its folder. */
+static void add_key(struct du *du, struct kv_usage_report *report, const struct kv_usage *key) {
+    size_t limit = cli_inspect_limit(du->flags), at = report->key_count;
+    struct kv_usage *keys = arena_take_zeroed(&du->arena, at + 1, sizeof *keys);
+    CHECK(keys != NULL);
+    for (size_t i = 0; i < at; i++)
+        keys[i] = report->keys[i];
+    for (; at > 0 && bytes_of_usage(&keys[at - 1]) < bytes_of_usage(key); at--)
+        keys[at] = keys[at - 1];
+    keys[at] = *key;
+    report->keys = keys;
+    report->key_count = least(report->key_count + 1, limit > 0 ? limit : KEYS_DEFAULT);
+    add_sums(&report->direct, key);
+    add_sums(&report->total, key);
+}
+
+/* The user may be permitted to read only the key, or only the folder. */
+static enum cli_exit run(void *context, struct cli_caller *caller) {
+    struct du *du = context;
+    struct cli_place parts[CLI_PLACE_PARTS_MAX];
+    const struct cli_place *last = &parts[cli_place_parts(&du->place, parts) - 1];
+    struct kv_inspection folder = {KV_INSPECT_USAGE, cli_place_path(last),
+                                   .limit = cli_inspect_limit(du->flags)};
+    struct kv_inspected inspected = {0};
+    struct kv_usage key = {0};
+    if (last != &parts[0]) {
+        cli_caller_expect(caller, RPC_PERMISSION_DENIED);
+        enum cli_exit end = cli_inspect_key(caller, "du", du->flags, cli_place_path(parts), &key);
+        if (end != CLI_EXIT_OK && cli_caller_code(caller) != RPC_PERMISSION_DENIED)
+            return end;
+    }
+    cli_caller_expect(caller, is_empty(&key) ? RPC_OK : RPC_PERMISSION_DENIED);
+    enum cli_exit end = cli_inspect_page(caller, "du", du->flags, &folder, &inspected);
+    if (end != CLI_EXIT_OK && (is_empty(&key) || cli_caller_code(caller) != RPC_PERMISSION_DENIED))
+        return end;
+    if (!is_empty(&key))
+        add_key(du, &inspected.usage, &key);
+    print(du->flags, cli_place_path(&du->place), &inspected);
+    if (is_empty(&inspected.usage.total) && cli_place_is_both(&du->place))
+        cli_error("du: no key or folder has this name; -prefix takes all keys that begin with it");
+    return CLI_EXIT_OK;
+}
+
 enum cli_exit cli_run_du(const struct cli_invocation *invocation) {
-    return cli_inspect(invocation, KV_INSPECT_USAGE, print);
+    struct du du = {.flags = invocation->flags};
+    struct cli_argument name = {0};
+    enum cli_exit end = CLI_EXIT_USAGE;
+    if (cli_inspect_read_prefix(invocation, "X", &name))
+        end = cli_place_of_name(&du.place, "du", name.bytes, du.flags->is_prefix);
+    if (end == CLI_EXIT_OK)
+        end = cli_caller_run(du.flags, run, &du);
+    arena_close(&du.arena);
+    cli_argument_free(&name);
+    return end;
 }

@@ -23,4 +23,12 @@ enum cli_exit cli_inspect_page(struct cli_caller *caller, const char *command,
                                const struct cli_flags *flags, struct kv_inspection *inspection,
                                struct kv_inspected *ret_inspected);
 
+/* Likewise for the usage of one key, which is zero if it has no version. */
+enum cli_exit cli_inspect_key(struct cli_caller *caller, const char *command,
+                              const struct cli_flags *flags, struct bytes key,
+                              struct kv_usage *ret_usage);
+
+/* An inspection's limit, from -limit. */
+size_t cli_inspect_limit(const struct cli_flags *flags);
+
 #endif

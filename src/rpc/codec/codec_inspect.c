@@ -24,6 +24,7 @@ struct query {
     struct kv_inspection *inspection;
     uint32_t limit;
     int32_t consistency;
+    bool is_one_key;
 };
 
 static void map_prefix_query(struct rpc__map *m, phalanx_v1_InspectRequest *message,
@@ -31,6 +32,7 @@ static void map_prefix_query(struct rpc__map *m, phalanx_v1_InspectRequest *mess
     RPC__MAP_BYTES(InspectRequest, prefix, query->inspection->prefix);
     RPC__MAP(InspectRequest, limit, query->limit);
     RPC__MAP(InspectRequest, consistency, query->consistency);
+    RPC__MAP(InspectRequest, only_key, query->is_one_key);
 }
 
 static void map_changes_query(struct rpc__map *m, phalanx_v1_ListChangesRequest *message,
@@ -47,7 +49,8 @@ grpc_slice rpc__inspection_encode(const struct kv_request *request) {
     struct rpc__map m;
     struct query query = {(struct kv_inspection *)request->inspection,
                           (uint32_t)request->inspection->limit,
-                          request->is_stale ? phalanx_v1_CONSISTENCY_STALE : 0};
+                          request->is_stale ? phalanx_v1_CONSISTENCY_STALE : 0,
+                          .is_one_key = request->range.span.end.len == 0};
     if (request->inspection->kind == KV_INSPECT_CHANGES)
         map_changes_query(&m, RPC__MAP_NEW(&m, ListChangesRequest), &query);
     else
@@ -74,6 +77,9 @@ const char *rpc__inspection_decode(struct bytes body, struct kv_inspection *insp
         rpc__map_require(&m, inspection->limit <= KV_INSPECTION_LIMIT_MAX, "limit: at most 1000");
     if (m.problem == NULL)
         *ret_request = kv_inspection_request(inspection, is_stale);
+    if (m.problem == NULL && query.is_one_key && inspection->kind == KV_INSPECT_USAGE &&
+        inspection->prefix.len > 0)
+        ret_request->range.span = (struct kv_span){.key = inspection->prefix};
     return rpc__map_finish(&m);
 }
 

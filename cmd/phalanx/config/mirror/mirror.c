@@ -9,9 +9,11 @@
 #include "phalanx/config/mirror/files.h"
 #include "phalanx/line/consent.h"
 #include "phalanx/output/output.h"
-#include "phalanx/shared/folder/folder.h"
+#include "phalanx/shared/folder/habit.h"
+#include "phalanx/shared/mirrors/file_name.h"
 
 #include <ctype.h>
+#include <dirent.h>
 #include <inttypes.h>
 #include <poll.h>
 
@@ -200,8 +202,31 @@ static enum cli_exit choose_report_key(struct mirror *m) {
 
 /* The prefix c/app means that folder, and not also c/app-secrets/. One that ends with a separator,
  * such as c/app- or app:, is meant to have no slash. */
-static bool ends_with_separator(const char *prefix) {
-    return prefix[0] != '\0' && ispunct((unsigned char)prefix[strlen(prefix) - 1]);
+/* Whether a directory that no mirror has used yet has a subdirectory of this name. */
+static bool is_new_and_has(const char *directory, const char *name) {
+    DIR *entries = opendir(directory);
+    bool has_name = false, has_state = false;
+    if (entries == NULL)
+        return false;
+    for (const struct dirent *entry; (entry = readdir(entries)) != NULL;) {
+        has_name |= entry->d_type != DT_REG && strcmp(entry->d_name, name) == 0;
+        has_state |= has_prefix(bytes_of_text(entry->d_name), bytes_of_text(MIRROR_STATE_PREFIX));
+    }
+    (void)closedir(entries);
+    return has_name && !has_state;
+}
+
+/* Taking app- for an empty folder would delete the files of a mirror of that prefix. */
+static enum cli_exit check_spelling(const char *name, const char *directory) {
+    const char *subfolder = cli_habit_subfolder(name, directory);
+    if (!key_name_is_folder(bytes_of_text(name)) && ispunct((unsigned char)name[strlen(name) - 1]))
+        return CLI_USAGE(
+            "mirror: nothing was changed: add -prefix for all keys that begin with %s, "
+            "or write %s/ for the folder",
+            name, name);
+    if (subfolder != NULL && is_new_and_has(directory, subfolder))
+        return cli_habit_refuse("mirror", name, directory);
+    return CLI_EXIT_OK;
 }
 
 enum cli_exit cli_run_mirror(const struct cli_invocation *invocation) {
@@ -214,9 +239,11 @@ enum cli_exit cli_run_mirror(const struct cli_invocation *invocation) {
     char folder[KEY_BYTES_MAX + 2];
     (void)snprintf(folder, sizeof folder, "%s%s", prefix, mirror_missing_slash(prefix));
     m.reader.folder = bytes_of_text(folder);
-    m.reader.prefix = bytes_of_text(ends_with_separator(prefix) ? prefix : folder);
+    m.reader.prefix = bytes_of_text(flags->is_prefix ? prefix : folder);
     if (m.reader.prefix.len > KEY_BYTES_MAX || directory[0] == '\0')
         return CLI_USAGE("mirror: give a PREFIX of at most %zu bytes, and a DIR", KEY_BYTES_MAX);
+    if (!flags->is_prefix && check_spelling(prefix, directory) != CLI_EXIT_OK)
+        return CLI_EXIT_USAGE;
     if (!flags->reports && (flags->host_name || flags->ttl_s != 0))
         return CLI_USAGE("mirror: -hostname and -ttl need -report");
     if (!flags->reports && flags->is_rolling)

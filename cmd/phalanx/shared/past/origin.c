@@ -166,6 +166,28 @@ static bool check_moment(const char *command, uint64_t at_ms, const struct kv_mo
     return false;
 }
 
+/* A restore raises the revision and compacts there, and that revision has no time. Its state lasts
+ * until the first change, and has existed for at least as long as the server has been running. */
+static enum cli_exit find_restored(struct cli_caller *caller, const char *command, uint64_t at_ms,
+                                   struct kv_moment *moment) {
+    struct node_status status;
+    char time[DATE_TEXT_BYTES];
+    enum cli_exit end = cli_caller_status(caller, command, &status);
+    if (end != CLI_EXIT_OK)
+        return end;
+    int64_t restored = moment->revision != 0 ? moment->revision - 1 : status.revision;
+    if (restored != status.compact_revision)
+        return CLI_EXIT_OK;
+    if (at_ms + status.uptime_ms >= clock_unix_ms()) {
+        *moment = (struct kv_moment){KV_MOMENT_FOUND, .revision = restored};
+        return CLI_EXIT_OK;
+    }
+    cli_error("%s: the history at %s was compacted, as by a restore. The oldest state is the one "
+              "before the first change since: use -rev %" PRId64 " for it, or a backup",
+              command, date_print_ms(time, at_ms), restored);
+    return CLI_EXIT_ERROR;
+}
+
 enum cli_exit cli_revision_find(struct cli_caller *caller, const char *command,
                                 const struct cli_flags *flags, int64_t *ret_revision) {
     if ((flags->revision != 0) + (flags->at_ms != 0) + (flags->before_at_ms != 0) > 1)
@@ -182,12 +204,17 @@ enum cli_exit cli_revision_find(struct cli_caller *caller, const char *command,
     enum cli_exit end = cli_caller_kv(caller, command, &request, &response);
     if (end != CLI_EXIT_OK)
         return end;
-    if (!check_moment(command, request.wall_at_ms, &response.moment))
+    struct kv_moment moment = response.moment;
+    if (moment.kind == KV_MOMENT_COMPACTED)
+        end = find_restored(caller, command, request.wall_at_ms, &moment);
+    if (end != CLI_EXIT_OK)
+        return end;
+    if (!check_moment(command, request.wall_at_ms, &moment))
         return CLI_EXIT_ERROR;
-    if (response.moment.is_delete && response.moment.at_ms == flags->at_ms)
+    if (moment.is_delete && moment.at_ms == flags->at_ms)
         cli_error("%s: revision %" PRId64 " deleted keys at exactly this time; to read them, use "
                   "-before in place of -time",
-                  command, response.moment.revision);
-    *ret_revision = response.moment.revision;
+                  command, moment.revision);
+    *ret_revision = moment.revision;
     return CLI_EXIT_OK;
 }

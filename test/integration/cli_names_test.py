@@ -1,0 +1,228 @@
+#!/usr/bin/env python3
+"""A name is its key and its folder in every command, and two folders are never confused."""
+import shlex
+
+from support import expect, main, test
+from support.backup import Archive, now, start as start_with_backup, wait_until_stored
+from support.mirrors import Site, files_in, write
+from support.shell import ERROR, OK, PRECONDITION, USAGE
+from support.team import Team
+from support.undo import Operator
+
+BACKUP_KEY = "0123456789abcdef" * 4
+OWN = {"dns/shop": "1", "dns/shop/www": "2"}
+NEIGHBORS = {"dns/shop-eu/www": "3", "dns/shopping": "4"}
+
+
+def start(story, keys):
+    sh = Operator(story, story.server().start())
+    sh.fill(keys)
+    return sh
+
+
+def revision(sh):
+    return str(sh.json("txn", "then", "get any")["revision"])
+
+
+def spoil(sh, keys):
+    return str(write(sh, *(f"put {key} bad" for key in keys)))
+
+
+def column(out, number):
+    return sorted(line.split("\t")[number] for line in out.decode().splitlines())
+
+
+@test
+def every_reader_takes_the_key_and_the_folder_but_no_neighbor(story):
+    sh = start(story, OWN | NEIGHBORS)
+    for name, flags, keys in (("dns/shop", (), OWN), ("dns/shop/", (), ["dns/shop/www"]),
+                              ("dns/shop", ("-prefix",), OWN | NEIGHBORS)):
+        expect(column(sh.ok("ls", "-R", name, *flags), 0) == sorted(keys), "ls", name)
+        expect(column(sh.ok("export", *flags, name), 0) == sorted(keys), "export", name)
+        expect(column(sh.ok("log", name, *flags), 4) == sorted(keys), "log", name)
+        usage = sh.json("du", name, *flags)
+        expect((usage["keys"], sorted(key["key"] for key in usage["largest_keys"])) == (len(keys), sorted(keys)), usage)
+    expect(sh.json("du", "dns/shopping")["keys"] == 1)
+    expect(sh.ok("env", "dns/shop", "--", "printenv", "shop", "www") == b"1\n2\n")
+
+
+@test
+def undo_reverts_only_what_log_showed(story):
+    sh = start(story, OWN | NEIGHBORS)
+    bad = spoil(sh, OWN | NEIGHBORS)
+    sh.ok("undo", "dns/shop", "-all-changes", "-revisions", bad, "-yes")
+    expect(sh.keys() == OWN | dict.fromkeys(NEIGHBORS, "bad"), sh.keys())
+    sh.ok("delete", "-prefix", "dns/shop")
+    expect(sh.deletes("dns/shop")[0]["count"] == 2)
+    expect(sh.undo(sh.deletes("dns/shop", "-prefix")[0])["restored"] == 4, "the listed command keeps -prefix")
+
+
+@test
+def a_colleague_undoes_the_key_and_the_folder_in_their_order(story):
+    team = Team(story)
+    ann = team.invite("ann", "-write", "dns/shop")
+    write(team.root, *(f"put {key} {value}" for key, value in (OWN | NEIGHBORS).items()))
+    bad = [spoil(team.root, keys) for keys in (["dns/shop"], ["dns/shop/www"], OWN | NEIGHBORS)]
+    listed = ann.json("undo", "dns/shop", "-all-changes")["deletes"]
+    expect([(group["last_revision"], group["count"]) for group in listed]
+           == [(int(bad[2]), 2), (int(bad[1]), 2), (int(bad[0]) - 1, 2)], listed)
+    ann.ok("undo", "dns/shop", "-all-changes", "-revisions", f"{bad[0]}-{bad[2]}", "-yes")
+    expect(ann.ok("export", "dns/shop") == b"dns/shop\t1\ndns/shop/www\t2\n")
+    expect(ann.json("du", "dns/shop")["keys"] == 2)
+    ann.fails(ERROR, "undo", "dns/shop", "-prefix", says=["permission"])
+
+
+@test
+def a_key_that_is_also_a_folder_is_compared_rolled_back_and_moved(story):
+    sh = start(story, OWN | NEIGHBORS)
+    good = revision(sh)
+    spoil(sh, ["dns/shop"])
+    expect(sh.fails(PRECONDITION, "diff", "dns/shop", "-rev", good, "-check") == b"update\tdns/shop\n")
+    expect(sh.ok("cp", "dns/shop/", "dns/shop/", "-rev", good, "-delete") == b"no changes\n")
+    sh.ok("cp", "dns/shop", "dns/shop", "-rev", good, "-delete")
+    expect(sh.keys() == OWN | NEIGHBORS)
+
+    sh.fails(USAGE, "cp", "dns/shop", "new/", says=["a key and a folder", "dns/shop/"])
+    sh.fails(USAGE, "cp", "dns/shopping", "dns/shop", says=["a key and a folder", "dns/shop/"])
+    sh.ok("mv", "dns/shop", "dns/new")
+    expect(sh.keys() == {"dns/new": "1", "dns/new/www": "2"} | NEIGHBORS)
+    for part in "dns/new", "dns/new/www":  # each part in turn is newer than the revision
+        sh.ok("delete", part)
+        without, keys = revision(sh), sh.keys()
+        sh.ok("put", part, "late")
+        sh.ok("cp", "dns/new", "dns/new", "-rev", without, "-delete")
+        expect(sh.keys() == keys, part)
+        sh.ok("put", part, "1")
+    sh.ok("cp", "dns/shop", "dns/mall", "-prefix")
+    expect(column(sh.ok("ls", "-R", "dns/mall", "-prefix"), 0) == ["dns/mall-eu/www", "dns/mallping"])
+
+
+@test
+def a_target_that_unix_would_take_as_the_parent_is_refused(story):
+    keys = {"staging/web/PORT": "1", "staging/api/PORT": "2", "prod/web/PORT": "3", "prod/db/URL": "4", "flat/KEY": "5"}
+    sh = start(story, keys)
+    files = story.directory / "web"
+    files.mkdir()
+    (files / "PORT").write_text("1")
+    for words in (("cp", "staging/web", "prod/", "-delete"), ("cp", "staging/web", "prod"),
+                  ("cp", "staging/api", "prod", "-delete"), ("cp", "staging/web", "flat/", "-delete"),
+                  ("mv", "staging/web", "prod/"), ("diff", "staging/web", "prod/"), ("push", str(files), "prod/")):
+        sh.fails(USAGE, *words, says=["nothing was changed", f"{words[1]}/ {words[2]}\n"])
+    expect(sh.keys() == keys)
+
+    advice = sh("cp", "staging/web", "prod/", "-delete")[2].decode().splitlines()[1:]
+    subfolder, itself = (shlex.split(line.split(":")[1]) for line in advice)
+    sh.ok("cp", *subfolder, "-delete")
+    expect(sh.keys() == keys | {"prod/web/PORT": "1"})
+    expect(sh.ok("cp", *itself, "-dry-run").startswith(b"create\tprod/PORT\n"))
+
+
+@test
+def promotions_and_rollbacks_are_not_mistaken_for_that(story):
+    sh = start(story, {"staging/web/PORT": "1", "staging/staging/A": "2", "prod/web/PORT": "3", "prod/db/URL": "4"})
+    then = revision(sh)
+    for pair in ("staging/web", "prod/web/"), ("staging", "prod/"), ("staging", "prod"), ("staging/web", "new/"):
+        sh.ok("cp", *pair, "-delete")
+    sh.ok("cp", "prod", "prod/", "-rev", then, "-delete")
+    files = story.directory / "files"
+    files.mkdir()
+    (files / "renamed").write_text("1")
+    sh.ok("push", str(files), "new/", "-delete")
+
+
+@test
+def mirror_needs_the_flag_for_a_raw_prefix(story):
+    sh = start(story, {"app-1": "a", "app-/2": "b", "conf/web/PORT": "1"})
+    out = story.directory / "out"
+    sh.fails(USAGE, "mirror", "app-", str(out), "-once", says=["-prefix", "app-/"])
+    sh.ok("mirror", "app-/", str(out), "-once")
+    expect(files_in(out) == {"2": "b"})
+    sh.ok("delete", "app-/2")
+    sh.ok("mirror", "app", str(story.directory / "raw"), "-once", "-prefix")
+    expect(files_in(story.directory / "raw") == {"-1": "a"})
+
+    etc = story.directory / "etc"
+    (etc / "web").mkdir(parents=True)
+    sh.fails(USAGE, "mirror", "conf/web", str(etc), "-once", says=[f"conf/web {etc}/web", f"conf/web/ {etc}"])
+    expect(list(etc.iterdir()) == [etc / "web"])
+    for name in "conf/web/", "conf/web":  # a directory that is a mirror's already is never in doubt
+        sh.ok("mirror", name, str(etc), "-once")
+
+
+@test
+def diff_check_prints_values_only_with_diff(story):
+    sh = start(story, {"a/PASSWORD": "tulip42", "a/OLD": "tulip", "b/PASSWORD": "tulip43", "b/NEW": "tulip"})
+    expect(sh.fails(PRECONDITION, "diff", "a", "b", "-check") == b"create\tb/NEW\ndelete\ta/OLD\nupdate\tb/PASSWORD\n")
+    expect(b"tulip" not in sh.fails(PRECONDITION, "diff", "a", "b", "-check", "-o", "json"))
+    expect(sh.fails(PRECONDITION, "diff", "a", "b", "-check", "-diff") == sh.ok("diff", "a", "b"))
+    expect(b"-tulip42\n+tulip43\n" in sh.ok("diff", "a", "b"))
+
+
+@test
+def an_equal_value_keeps_its_lease(story):
+    sh = start(story, {"a/service": "up", "b/service": "up"})
+    then = revision(sh)
+    lease = sh.json("put", "b/service", "up", "-ttl", "1h")["lease"]
+    (story.directory / "files").mkdir()
+    (story.directory / "files/service").write_text("up")
+    sh.ok("diff", "a", "b", "-check")
+    for words in ("cp", "a", "b"), ("cp", "b", "b", "-rev", then), ("push", str(story.directory / "files"), "b"):
+        expect(sh.ok(*words, "-delete") == b"no changes\n", words)
+    expect(sh.json("lease", "show", lease)["keys"] == [{"key": "b/service"}])
+
+
+@test
+def a_rollback_names_each_key_that_a_lease_keeps_different(story):
+    sh = start(story, {"app/plain": "1"})
+    for name in "changed", "gone", "same":
+        sh.ok("put", f"app/{name}", "good", "-ttl", "1h")
+    rollback = ("cp", "app", "app", "-rev", revision(sh), "-delete")
+    expect(sh.ok(*rollback) == b"no changes\n")
+    write(sh, "put app/changed bad", "delete app/gone")
+    sh.ok("put", "app/new", "bad", "-ttl", "1h")
+    differing = ["app/changed", "app/gone", "app/new"]
+    *lines, last = sh.ok(*rollback).decode().splitlines()
+    expect([line.split("\t")[:2] for line in lines] == [["differs", key] for key in differing], lines)
+    expect(last == "nothing was written, and 3 keys still differ", last)
+    sh.ok("put", "app/plain", "bad")
+    expect(sh.json(*rollback)["still_differing"] == [{"key": key} for key in differing])
+
+
+@test
+def a_time_reaches_the_state_after_a_restore(story):
+    site = Site(story)
+    site.ok("put", "app/A", "good")
+    site.save("saved")
+    before_restore = now()
+    site.replace("saved", "-bump-revision", "1000", "-mark-compacted")
+    restored, time = revision(site), now()
+    expect(site.ok("get", "app/A", "-time", time) == b"good")
+    site.ok("put", "app/A", "bad")
+    for earlier in before_restore, "1h":
+        site.fails(ERROR, "cp", "app", "app", "-time", earlier, says=[f"-rev {restored} "])
+    site.ok("cp", "app", "app", "-time", time)
+    expect(site.ok("get", "app/A") == b"good")
+
+    site.ok("compact", "now")
+    site.fails(ERROR, "get", "app/A", "-time", time, says=["compacted", "the next known time"])
+
+
+@test
+def the_backup_is_mentioned_only_to_those_who_need_it(story):
+    server = start_with_backup(story, Archive(story, BACKUP_KEY=BACKUP_KEY))
+    colleague = Operator(story, server)
+    for value in "old", "new":
+        colleague.ok("put", "app/k", value)
+    colleague.compact()
+    colleague.ok("delete", "app/k")
+    wait_until_stored(server)
+    for words in ("history", "app/k"), ("history", "app"), ("undo", "app"):
+        _, out, err = colleague(*words)
+        expect(b"app" in out + err and b"BACKUP_KEY" not in out + err and b"could not" not in out + err, out, err)
+    expect(b"is compacted" in colleague("history", "app/k")[2], "the list is still known to be incomplete")
+    status, _, err = Operator(story, server, BACKUP_KEY="f" * 64)("history", "app/k")
+    expect(status == OK and b"BACKUP_KEY" in err, err)
+
+
+if __name__ == "__main__":
+    main()
