@@ -162,7 +162,11 @@ enum status kv__inspect_usage(struct kv_inspector *in) {
                           .keys = largest_new(in, KEYS_DEFAULT)};
     if (!tally.folders.rows || !tally.keys.rows)
         return STATUS_NO_MEMORY;
-    enum status status = kv__inspect_index(in, &in->pin->request->range.span, count_key, &tally);
+    struct kv_span span = in->pin->request->range.span;
+    uint8_t after_key[KEY_BYTES_MAX + 1] = {0};
+    if (span.end.len == 0) /* only one key */
+        span.end = bytes_of(memcpy(after_key, span.key.data, span.key.len), span.key.len + 1);
+    enum status status = kv__inspect_index(in, &span, count_key, &tally);
     finish(&tally);
     in->result->has_more = status == STATUS_TIMEOUT && in->inspection->accepts_partial;
     return in->result->has_more ? STATUS_OK : status;

@@ -11,6 +11,7 @@ struct cli_sources {
     struct cli_progress progress;
     struct recovery_result result;
     struct failure failure;
+    bool omits_warnings; /* of the backup, because the user has not asked for it */
 };
 
 /* `s` must stay at its address. */
