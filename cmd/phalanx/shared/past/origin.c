@@ -62,6 +62,20 @@ const char *cli_origin_client(const struct kv_origin *origin,
     return ret_text;
 }
 
+bool cli_origin_is_by(const struct kv_origin *origin, const char *by) {
+    char client[CLI_CLIENT_BYTES];
+    return by == NULL || strcmp(by, cli_origin_client(origin, client)) == 0 ||
+           (origin->cause == KV_CAUSE_REQUEST && bytes_equal(origin->user, bytes_of_text(by)));
+}
+
+void cli_origin_end_line(const struct kv_origin *origin) {
+    if (origin->message.len > 0) {
+        putchar('\t');
+        cli_print_escaped(stdout, origin->message);
+    }
+    putchar('\n');
+}
+
 void cli_origin_print(FILE *out, const struct kv_origin *origin) {
     char time[DATE_TEXT_BYTES];
     char address[IP_TEXT_BYTES];
@@ -88,6 +102,8 @@ void cli_origin_json(struct json *json, const struct kv_origin *origin) {
     cli_json_bytes(json, "user", origin->user, CLI_RAW);
     json_text(json, "address", ip_text(&origin->address, address));
     json_text(json, "cause", kv_cause_text(origin->cause));
+    if (origin->message.len > 0)
+        cli_json_bytes(json, "message", origin->message, CLI_RAW);
     json_close(json, '}');
 }
 
@@ -141,7 +157,8 @@ static void explain_missing(const char *command, const char *time, const struct 
         (void)snprintf(advice, sizeof advice, "; the next known time is %s, of revision %" PRId64,
                        date_print_ms(next, moment->at_ms), moment->revision);
     if (moment->kind == KV_MOMENT_COMPACTED)
-        cli_error("%s: the history at %s was compacted%s: use a later time or -rev, or a backup",
+        cli_error("%s: the history at %s was compacted%s: use a later time or -rev, or a "
+                  "backup. " CLI_HISTORY_ADVICE,
                   command, time, advice);
     else
         cli_error("%s: the revision at %s is unknown: the store did not exist yet, or a member ran "

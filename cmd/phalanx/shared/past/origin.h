@@ -18,6 +18,12 @@ enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
 const char *cli_origin_client(const struct kv_origin *origin,
                               char ret_text[static CLI_CLIENT_BYTES]);
 
+/* Whether -by selects the origin: by its user, or by that text. NULL selects all. */
+bool cli_origin_is_by(const struct kv_origin *origin, const char *by);
+
+/* Ends a line on stdout, after a tab and the message if the origin has one. */
+void cli_origin_end_line(const struct kv_origin *origin);
+
 /* Time, user, address and cause, with tabs between. */
 void cli_origin_print(FILE *out, const struct kv_origin *origin);
 /* Writes the JSON field "origin", which is null if the origin is unknown. */
@@ -26,6 +32,11 @@ void cli_origin_json(struct json *json, const struct kv_origin *origin);
 /* Prints one line of `watch` or `history`, as text or JSON. A NULL `origin` is omitted. */
 void cli_print_change(const struct cli_flags *flags, const struct kv_event *event,
                       const struct kv_origin *origin);
+
+/* Ends a message which says that the history is too short. */
+#define CLI_HISTORY_ADVICE \
+    "`phalanx du` finds the keys that fill the history, and the servers' setting HISTORY_MINUTES " \
+    "keeps it longer"
 
 /* Whether -rev, -time or -before asks for an earlier state. */
 bool cli_reads_past(const struct cli_flags *flags);
