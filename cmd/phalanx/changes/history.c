@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The past is read backward, so versions wait in memory. `memory` holds the value and the user. */
+/* The past is read backward, so versions wait in memory. `memory` holds all their bytes. */
 struct version {
     struct kv_event event;
     struct kv_origin origin;
@@ -35,10 +35,10 @@ static void print(struct history *h, const struct kv_event *event, const struct 
 
 static void keep(void *context, const struct kv_event *event, const struct kv_origin *origin) {
     struct history *h = context;
-    const struct bytes value = event->item.value, user = origin->user;
+    const struct bytes value = event->item.value, user = origin->user, message = origin->message;
     struct version version = {{event->is_delete, .item = event->item},
                               *origin,
-                              malloc(value.len + user.len + 1)};
+                              malloc(value.len + user.len + message.len + 1)};
     if ((h->count & (h->count - 1)) == 0)
         h->versions = reallocarray(h->versions, 2 * h->count + 1, sizeof version);
     CHECK(version.memory != NULL && h->versions != NULL);
@@ -47,6 +47,9 @@ static void keep(void *context, const struct kv_event *event, const struct kv_or
         version.event.item.value.data = memcpy(version.memory, value.data, value.len);
     if (user.len > 0)
         version.origin.user.data = memcpy(version.memory + value.len, user.data, user.len);
+    if (message.len > 0)
+        version.origin.message.data =
+            memcpy(version.memory + value.len + user.len, message.data, message.len);
     h->versions[h->count++] = version;
 }
 
