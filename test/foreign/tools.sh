@@ -3,6 +3,7 @@
 #
 #   tools.sh etcd [VERSION]     etcd, etcdctl and, from 3.5 on, etcdutl
 #   tools.sh kubernetes         kubeadm, kubectl and the control plane
+#   tools.sh coredns            CoreDNS, with only the plugins of the manual's recipe
 #   tools.sh conda PACKAGE...   packages of conda-forge, each as NAME=VERSION; needs micromamba
 #   tools.sh npm                the Node.js clients of pins/package.json; prints their NODE_PATH
 #   tools.sh go                 a Go that can fetch the toolchain which a module asks for
@@ -66,6 +67,21 @@ etcd_from_modules() { # folder version
     done
 }
 
+coredns_from_module() { # folder version
+    local go
+    go=$(go_directory)/go
+    mkdir -p "$1/bin"
+    {
+        echo 'package main'
+        printf 'import _ "github.com/coredns/coredns/plugin/%s"\n' bind cache etcd
+        echo 'import "github.com/coredns/coredns/coremain"'
+        echo 'func main() { coremain.Run() }'
+    } >"$1/main.go"
+    "$go" -C "$1" mod init tools
+    "$go" -C "$1" get "github.com/coredns/coredns@v$2"
+    "$go" -C "$1" build -mod=mod -o bin/coredns .
+}
+
 provide() { # name installer argument...
     local folder=$tools/$1 lock
     mkdir -p "$tools"
@@ -85,8 +101,9 @@ case "${1:-} ${2:-}" in
     "etcd 3.4"*) provide "etcd-$2" from_conda "etcd=$2" ;;
     "etcd "*) provide "etcd-${2:-3.7.4}" etcd_from_modules "${2:-3.7.4}" ;;
     "kubernetes ") provide kubernetes-1.34 from_conda kubernetes-{server,client}=1.34.3 ;;
+    "coredns ") provide coredns-1.14.7 coredns_from_module 1.14.7 ;;
     "conda "?*) provide "conda-$(printf %s "${*:2}" | tr -c 'a-zA-Z0-9.' -)" from_conda "${@:2}" ;;
     "npm ") node_modules ;;
     "go ") go_directory ;;
-    *) fail "usage: tools.sh etcd [VERSION] | kubernetes | conda PACKAGE... | npm | go" ;;
+    *) fail "usage: tools.sh etcd [VERSION] | kubernetes | coredns | conda PACKAGE... | npm | go" ;;
 esac

@@ -26,7 +26,7 @@ for name; do
     case $name in
         milvus | dynamo | tooz) from_pypi "$name" ;;
         coredns)
-            coredns=$(test/foreign/tools.sh conda coredns=1.8.4)
+            coredns=$(test/foreign/tools.sh coredns)
             PATH="$coredns:$PATH" PYTHONPATH=test/integration /usr/bin/python3 -B test/foreign/dependants/coredns_test.py
             ;;
         patroni)
