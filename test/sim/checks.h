@@ -116,6 +116,10 @@ void sim_check_not_committed(struct sim_checks *checks, const struct sim_node *n
 
 /* check_state.c: equal state at equal index. */
 void sim_check_state(struct sim_checks *checks, const struct sim_node *node);
+/* A command that the node has applied keeps the origins if a sweep is under way, and has stored its
+ * message. */
+void sim_check_origins(struct sim_checks *checks, const struct sim_node *node,
+                       const struct kv_request *request, const struct kv_response *response);
 
 /* check_comparison.c: the servers' comparison of state hashes raises no false alarm, and it covers
  * the last entry once the nodes are in sync. */

@@ -147,6 +147,7 @@ static void try_somewhere(struct sim_client *client) {
                                                        : KV_DELETE,
                     .key = sim_key_bytes(&key),
                     .value = bytes_of(value, op->kind == SIM_PUT ? 8 + op->value % 5 * 40 : 0),
+                    .sender.message = bytes_of_text(op->value % 3 == 0 ? "a reason" : ""),
                     .has_prev_revision = op->has_prev,
                     .prev_revision = op->prev_revision,
                     .has_request_id = client->has_request_id,
