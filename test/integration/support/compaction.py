@@ -8,16 +8,16 @@ from support.story import expect
 PAGE_REVISIONS = 4500
 
 
-def fill_history(client, **metadata):
-    """Writes so many revisions of one key that the origins of all earlier ones lie in full pages."""
-    stream = Pipeline(client, **metadata)
-    for first in range(0, PAGE_REVISIONS, 500):
-        stream.send(*(put(first + number, "heartbeat", b"") for number in range(500)))
+def fill_history(client, count=PAGE_REVISIONS, key_count=1, value=b""):
+    """By default, writes so many revisions that the origins of all earlier ones lie in full pages."""
+    stream = Pipeline(client)
+    for first in range(0, count, 500):
+        stream.send(*(put(number, f"heartbeat/{number % key_count}", value) for number in range(first, first + 500)))
         expect(all(response.code == 0 for response in stream.take(500).values()))
     stream.end()
 
 
-def compact_all(client, **metadata):
+def compact_all(client):
     """Returns when the history up to a new revision is removed."""
-    call(client, 'KV/Put key:"heartbeat"', **metadata)
-    call(client, f"KV/Compact revision:{revision_of(client, **metadata)} physical:true", **metadata)
+    call(client, 'KV/Put key:"heartbeat/0"')
+    call(client, f"KV/Compact revision:{revision_of(client)} physical:true")
