@@ -83,7 +83,7 @@ def shows_details(story):
     _, shown = Terminal(story, CLI, "ls", "-l", "d", "-addr", sh.address).finish()
     expect(shown.split()[:6] == ["SIZE", "REVISION", "TTL", "CHANGED", "BY", "KEY"], shown)
     sh.ok("compact", "5")
-    expect(sh.ok("ls", "-l", "d/plain").split() == b"5 2 - - - d/plain".split(), "the origin is compacted")
+    expect(sh.ok("ls", "-l", "d/plain").split() == [word.encode() for word in rows[2]], "the origin was compacted")
 
 
 @test

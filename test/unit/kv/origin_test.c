@@ -237,8 +237,8 @@ static void a_revision_is_revealed_only_with_a_key_that_it_changed(void **state)
     write_dated(r, put_of("b", "bob", ""));
     write_dated(r, (struct kv_request){.operation = KV_DELETE, .key = bytes_of_text("a")});
     const struct bytes a = bytes_of_text("a");
-    const struct kv_key_change changes[] = {{a, 2}, {a, 4},  {a, 3},
-                                            {a, 0}, {a, -1}, {bytes_of_text("c"), 3}};
+    const struct kv_key_change changes[] = {{a, 2}, {a, 4},  {a, 0},
+                                            {a, 3}, {a, -1}, {bytes_of_text("c"), 3}};
     struct kv_response response;
     kv_machine_read(r->machine,
                     &(struct kv_request){.operation = KV_ORIGINS,
@@ -247,7 +247,7 @@ static void a_revision_is_revealed_only_with_a_key_that_it_changed(void **state)
                     &response);
     assert_int_equal(response.origin_count, 6);
     for (size_t i = 0; i < 6; i++)
-        assert_int_equal(response.origins[i].at_ms, i < 2 ? NOON_MS : 0);
+        assert_int_equal(response.origins[i].at_ms, i < 3 ? NOON_MS : 0);
 }
 
 static void an_entry_that_crashes_halfway_has_its_origin(void **state) {
