@@ -1,0 +1,277 @@
+#!/usr/bin/env python3
+"""Hosts of `run` and `mirror -rolling` take turns with a change. test/turns searches the orders of events."""
+
+import itertools
+import re
+import subprocess
+import sys
+import time
+import urllib.request
+
+from support import expect, main, test
+from support.cluster import reserve_port
+from support.hosts import PATIENT, Hosts
+from support.keyed import launch, wait_until_ready
+from support.mirrors import files_in, wait_for_files, write
+from support.pages import DIE_WITH_US
+from support.shell import ERROR, OK
+from support.story import require, wait_until
+from support.team import Team
+from support.threads import Threads
+
+NAMES = "web-1", "web-2", "web-3"
+
+# It needs a second to start, so HAProxy's retries cannot hide that all hosts restart at once.
+SERVICE = """import http.server, os, signal, sys, threading, time
+color = os.environ["COLOR"]
+print("start", os.environ["HOST"], color, file=open("journal", "a"), flush=True)
+time.sleep(1)
+if color == "red":
+    sys.exit(1)
+class Page(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(f"{os.environ['HOST']} {color}".encode())
+    def log_message(self, *_):
+        pass
+server = http.server.HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Page)
+signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=server.shutdown).start())
+server.serve_forever(0.05)
+"""
+HAPROXY = """defaults
+  mode http
+  timeout connect 30s
+  timeout client 60s
+  timeout server 60s
+  timeout check 30s
+  retries 3
+  retry-on conn-failure empty-response
+  option redispatch 1
+listen web
+  bind 127.0.0.1:{port}
+  balance roundrobin
+  default-server check inter 200 rise 1 fall 1
+"""
+
+
+class Visitors(Threads):
+    """A steady load through HAProxy. `pages` has the last page of each host."""
+
+    def __init__(self, story, ports):
+        super().__init__(story, [0, 1])
+        self.port, self.pages, self.failures, self.count = reserve_port(story), {}, [], 0
+        servers = "".join(f"  server {name} 127.0.0.1:{port}\n" for name, port in ports.items())
+        (story.directory / "haproxy.cfg").write_text(HAPROXY.format(port=self.port) + servers)
+        proxy = subprocess.Popen([*DIE_WITH_US, require("haproxy"), "-db", "-q", "-n", "100", "-f", "haproxy.cfg"],
+                                 cwd=story.directory)
+        story.at_end(lambda: (self.stop(), proxy.kill(), proxy.wait()))
+        wait_until(self.visit, 60, "HAProxy")
+        self.failures.clear()
+        self.start()
+
+    def visit(self):
+        try:
+            host, color = urllib.request.urlopen(f"http://127.0.0.1:{self.port}", timeout=60).read().decode().split()
+        except (OSError, ValueError) as error:
+            self.failures.append(error)
+            return False
+        self.pages[host] = color
+        self.count += 1
+        return True
+
+    def work(self, _number, _chance):
+        while not self.is_stopping:
+            self.visit()
+            time.sleep(0.02)
+
+    def expect_color(self, color):
+        self.pages.clear()
+        wait_until(lambda: self.pages == dict.fromkeys(NAMES, color), 60, f"{color} from every host")
+        expect(not self.failures, self.failures)
+
+
+@test
+def no_request_fails_through_a_good_change_a_bad_one_its_rollback_and_an_outage(story):
+    team = Team(story, size=3)
+    hosts = Hosts(story, team.root, team.invite("web", "-run", "shop/prod").variables)
+    ports = {name: reserve_port(story) for name in NAMES}
+
+    def start(name):
+        hosts.run(name, "-check", "curl -fs 127.0.0.1:$PORT", command=(sys.executable, "-c", SERVICE),
+                  PORT=str(ports[name]))
+
+    for name in NAMES:
+        start(name)
+    hosts.wait_for("loaded")
+    visitors = Visitors(story, ports)
+    visitors.expect_color("blue")
+
+    status, said = hosts.deliver("green")
+    expect(status == OK and said[-1].startswith("3 of 3 hosts loaded"), said)
+    visitors.expect_color("green")
+
+    good = said[1].split()[1]
+    status, said = hosts.deliver("red")
+    (first,) = hosts.starts("red")
+    expect(status == ERROR and sorted(said[2:]) == [
+        f"{name}: rejected {said[1]} | {sys.executable} exited with status 1" if name == first else
+        f"{name}: not tried, because {first} has rejected it" for name in NAMES], said)
+    visitors.expect_color("green")
+
+    before = hosts.journal()
+    team.root("cp", "shop/prod", "shop/prod", "-rev", good, "-delete", "-wait", "1m", *PATIENT)
+    hosts.wait_for("loaded")
+    expect(hosts.journal() == before, "the rollback has restarted a host")
+
+    for node in team.nodes:
+        node.kill()
+    hosts["web-2"].terminate()
+    hosts["web-2"].wait(60)
+    start("web-2")
+    visitors.expect_color("green")
+    for node in team.nodes:
+        launch(node)
+    for node in team.nodes:
+        wait_until_ready(node)
+    hosts.put("yellow")
+    hosts.wait_for_start("yellow", count=3)
+    visitors.expect_color("yellow")
+    story.say(f"{visitors.count} requests have succeeded")
+
+
+@test
+def a_host_dies_on_its_turn_and_a_new_one_starts_beside_a_rejected_change(story):
+    team = Team(story)
+    hosts = Hosts(story, team.root, team.invite("web", "-run", "shop/prod").variables)
+    for name in NAMES:
+        hosts.run(name, "-ttl", "5s", "-check", "[ ! -e hold ] || [ $COLOR = blue ]")
+    hosts.wait_for("loaded")
+    (story.directory / "hold").touch()
+    hosts.put("green")
+    (dead,) = hosts.wait_for_start("green")
+    hosts.pop(dead).kill()
+    (story.directory / "hold").unlink()
+    hosts.wait_for_start("green", count=3)
+    hosts.wait_for("loaded")
+
+    story.say("the good values are older than the history, but nothing has changed them since")
+    team.root.ok("compact", str(write(team.root, "put other 1")), *PATIENT)
+    expect(hosts.deliver("red")[0] == ERROR)
+    hosts.run("new")
+    expect(hosts.wait_for_start("green", count=5)[-1] == "new")
+    hosts.wait_for("rejected")
+    expect(len(hosts.starts("red")) == 1, hosts.journal())
+
+    story.say("a fresh invitation does not show the good values, so its hosts wait for a correction")
+    guest = team.invite("guest", "-run", "shop/prod").variables
+    hosts.run("guest", **guest).wait_for("hidden from this user")
+    hosts.launch("files", "mirror", "shop/prod", "etc", "-report", "-hostname", "files", **guest)
+    hosts.wait_for("loaded", "files")
+    expect("guest" not in (words[1] for words in hosts.journal()))
+    hosts.put("yellow")
+    hosts.wait_for_start("yellow", count=4)
+
+
+@test
+def a_host_that_fails_for_its_own_reasons_gives_no_verdict(story):
+    hosts = Hosts(story)
+    hosts.run("sick", "-check", "[ ! -e ill ]", "-exec-timeout", "3s")
+    hosts.run("doomed")
+    hosts.wait_for("loaded")
+    for name in "ill", "broken-doomed":
+        (story.directory / name).touch()
+    hosts.put("green")
+    expect(hosts["doomed"].wait(90) == 1)
+    hosts.wait_for("reload_failed", "sick")
+    hosts.run("well")
+    hosts.wait_for("loaded", "well")
+    expect(hosts.starts("green")[-1] in ("well", "sick") and "well" not in hosts.starts("blue"), hosts.journal())
+    (story.directory / "ill").unlink()
+    hosts.wait_for("loaded", "sick")
+
+
+@test
+def each_folder_has_reports_and_a_change_of_either_can_be_the_correction(story):
+    hosts = Hosts(story)
+    hosts.put("blue", "shop/prod/settings")
+    write(hosts.sh, "put shop/prod/secrets/SECRET old")
+    for name in "a", "b":
+        hosts.run(name, "-check", '[ "$COLOR $SECRET" != "green old" ]', "-exec-timeout", "3s",
+                  folders=("shop/prod/settings", "shop/prod/secrets"))
+    hosts.wait_for("loaded", folder="shop/prod/secrets")
+    expect(hosts.deliver("green", "shop/prod/settings")[0] == ERROR and len(hosts.starts("green", "old")) == 1)
+    write(hosts.sh, "put vault/SECRET new")
+    said = hosts.sh.ok("cp", "vault", "shop/prod/secrets", "-wait", "3m", *PATIENT)
+    expect(b"2 of 2 hosts" in said and sorted(hosts.starts("green", "new")) == ["a", "b"], said)
+
+
+# ---- Mirrors
+
+# It fails for the color in $1, and while a file broken-HOST exists.
+HOOK = """color=$(cat $HOST/COLOR)
+echo "start $HOST $color $2" >>journal; sleep 0.3; echo "end $HOST" >>journal
+[ $color != $1 ] && [ ! -e broken-$HOST ]
+"""
+
+
+def start_mirrors(hosts, *names):
+    (hosts.story.directory / "hook").write_text(HOOK)
+    for name in names:
+        hosts.launch(name, "mirror", "shop/prod", name, "-report", "-rolling", "-hostname", name,
+                     "-check", "sh hook red check", "-exec", "sh hook gray exec")
+
+
+@test
+def one_mirror_goes_first_and_then_at_most_a_quarter(story):
+    hosts = Hosts(story)
+    start_mirrors(hosts, *(f"web-{number}" for number in range(9)))
+    hosts.wait_for("loaded")
+    hosts.path.write_text("")
+    status, said = hosts.deliver("green")
+    expect(status == OK and said[-1].startswith("9 of 9"), said)
+    busy = list(itertools.accumulate(1 if words[0] == "start" else -1 for words in hosts.journal()))
+    expect(busy[:4] == [1, 0, 1, 0] and len({words[1] for words in hosts.journal()[:4]}) == 1 and max(busy) <= 2, busy)
+
+
+@test
+def a_failed_check_or_reload_stops_at_the_first_mirror(story):
+    hosts = Hosts(story)
+    start_mirrors(hosts, *NAMES)
+    hosts.wait_for("loaded")
+    for color, hook in ("red", "check"), ("gray", "exec"):
+        status, said = hosts.deliver(color)
+        (first,) = hosts.starts(color, hook)
+        expect(status == ERROR and sum(f"not tried, because {first} has" in line for line in said) == 2, said)
+        expect(any(re.match(rf"{first}: rejected revision \d+", line) for line in said), said)
+        expect(all(files_in(story.directory / name) == {"COLOR": "blue"} for name in NAMES))
+        expect(hosts.journal()[-2] == ["start", first, "blue", hook], "the service has not loaded the old files")
+    start_mirrors(hosts, "new")
+    wait_for_files(story.directory / "new", {"COLOR": "blue"})
+    hosts.wait_for("rejected")
+    expect(len(hosts.starts("gray", "check")) == 1)
+
+    story.say("a host that also fails with its previous files holds nobody back")
+    (story.directory / "broken-web-1").touch()
+    hosts.put("green")
+    hosts.wait_for("loaded", "web-2", "web-3", "new")
+    hosts.wait_for("reload_failed", "web-1")
+    (story.directory / "broken-web-1").unlink()
+    hosts.wait_for("loaded")
+
+
+@test
+def a_record_that_is_not_understood_makes_the_hosts_wait(story):
+    hosts = Hosts(story)
+    start_mirrors(hosts, "a")
+    hosts.wait_for("loaded")
+    record = ".phalanx-mirrors/shop/prod/.phalanx-mirror-turns/mirror"
+    write(hosts.sh, f"put {record} paused", "put shop/prod/COLOR green")
+    wait_until(lambda: record in hosts.reports()["a"]["output"], 60, "the reason")
+    expect(list(hosts.reports()) == ["a"] and files_in(story.directory / "a") == {"COLOR": "blue"})
+    write(hosts.sh, f"delete {record}")
+    wait_for_files(story.directory / "a", {"COLOR": "green"})
+
+
+if __name__ == "__main__":
+    main()
