@@ -14,6 +14,8 @@
 
 struct waiting {
     struct cli_wait *wait;
+    cli_event_sink *sink; /* NULL: none */
+    void *sink_context;
     uint64_t reread_at_ms;
     bool has_begun; /* a server has answered */
 };
@@ -22,8 +24,9 @@ static enum status stop_at_change(void *context, const struct kv_event *events, 
                                   int64_t revision) {
     struct waiting *waiting = context;
     struct cli_wait *wait = waiting->wait;
-    (void)events;
     (void)revision;
+    for (size_t i = 0; i < count && waiting->sink != NULL; i++)
+        waiting->sink(waiting->sink_context, &events[i]);
     waiting->has_begun = true;
     if (count > 0 || wait->is_due(wait->context))
         return STATUS_ABORTED;
@@ -41,21 +44,32 @@ static void attempt_wait(void *context, struct rpc_client *client, uint64_t time
         ret_outcome->code = RPC_OK;
 }
 
+static enum cli_exit watch(struct cli_caller *caller, const char *command, struct waiting waiting) {
+    const struct rpc_watch_request *request = &waiting.wait->request;
+    waiting.reread_at_ms = cli_reread_at_ms(caller);
+    return cli_caller_read_keys(caller, command, request->key, request->is_prefix, attempt_wait,
+                                &waiting);
+}
+
 enum cli_exit cli_wait_for(struct cli_caller *caller, const char *command, struct cli_wait *wait) {
-    struct waiting waiting = {wait, .reread_at_ms = cli_reread_at_ms(caller)};
-    return cli_caller_read_keys(caller, command, wait->request.key, wait->request.is_prefix,
-                                attempt_wait, &waiting);
+    return watch(caller, command, (struct waiting){.wait = wait});
 }
 
 static bool is_past(void *until_ms) {
     return clock_ms() >= *(const uint64_t *)until_ms;
 }
 
+enum cli_exit cli_wait_for_events(struct cli_caller *caller, const char *command,
+                                  struct rpc_watch_request request, uint64_t until_ms,
+                                  cli_event_sink *sink, void *context) {
+    until_ms = least(until_ms, clock_ms() + BLOCKED_REREAD_MS);
+    struct cli_wait wait = {request, is_past, .context = &until_ms};
+    return watch(caller, command, (struct waiting){&wait, sink, .sink_context = context});
+}
+
 enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
                                   struct rpc_watch_request request, uint64_t until_ms) {
-    until_ms = least(until_ms, clock_ms() + BLOCKED_REREAD_MS);
-    return cli_wait_for(caller, command,
-                        &(struct cli_wait){request, is_past, .context = &until_ms});
+    return cli_wait_for_events(caller, command, request, until_ms, NULL, NULL);
 }
 
 uint64_t cli_reread_at_ms(const struct cli_caller *caller) {

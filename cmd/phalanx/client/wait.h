@@ -10,6 +10,12 @@
 enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
                                   struct rpc_watch_request request, uint64_t until_ms);
 
+/* Likewise, and passes on the events that end the wait. They are whole revisions. */
+typedef void cli_event_sink(void *context, const struct kv_event *event);
+enum cli_exit cli_wait_for_events(struct cli_caller *caller, const char *command,
+                                  struct rpc_watch_request request, uint64_t until_ms,
+                                  cli_event_sink *sink, void *context);
+
 typedef bool cli_is_due(void *context);
 
 struct cli_wait {

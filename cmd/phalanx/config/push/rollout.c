@@ -2,23 +2,41 @@
 
 #include "base/prefix.h"
 #include "os/clock.h"
-#include "phalanx/client/wait.h"
 #include "phalanx/config/push/verdicts.h"
 #include "phalanx/output/output.h"
 #include "phalanx/shared/mirrors/tally.h"
 
 #include <poll.h>
 
-#define PAUSE_MS 50 /* between two reads, so that a burst of reports causes few */
+#define PAUSE_MS 50 /* before a watch, so that a burst of reports needs few */
 
-static enum cli_exit read_reports(struct push_rollout *r, const char *command) {
+/* A host of `run KEY` reports on the empty folder KEY/. */
+static bool follows_key(const struct mirror_host *host, struct bytes key) {
+    bool may_be_run = host->report.group != 0 || host->report.state == MIRROR_VANISHED;
+    return may_be_run && host->report.key_count == 0 &&
+           host->prefix.len == key.len + 1 && has_prefix(host->prefix, key);
+}
+
+static bool follows_written_key(const struct push_rollout *r, const struct mirror_host *host) {
+    for (size_t i = 0; i < r->pushed->count && host->report.key_count == 0; i++)
+        if (follows_key(host, r->pushed->writes[i].key))
+            return true;
+    return false;
+}
+
+static void choose_hosts(struct push_rollout *r) {
     const struct bytes pushed = bytes_of_text(r->pushed->target.path);
-    enum cli_exit end = mirror_hosts_read(&r->all, r->caller, command, r->scope);
     for (size_t i = 0; i < r->all.count; i++) {
         struct mirror_host *host = r->all.hosts[i];
-        bool is_subfolder = !r->pushed->target.is_key && has_prefix(host->prefix, pushed);
-        host->is_ignored = !is_subfolder && !has_prefix(pushed, host->prefix);
+        bool is_inside = r->pushed->target.is_key ? follows_key(host, pushed)
+                                                  : has_prefix(host->prefix, pushed);
+        host->is_ignored = !is_inside && !has_prefix(pushed, host->prefix);
     }
+}
+
+static enum cli_exit read_reports(struct push_rollout *r, const char *command) {
+    enum cli_exit end = mirror_hosts_read(&r->all, r->caller, command, r->scope);
+    choose_hosts(r);
     return end;
 }
 
@@ -87,6 +105,8 @@ static enum cli_exit judge(struct push_rollout *r, const struct mirror_host *hos
         counts = false;
     } else if (report->target_revision > r->pushed->revision) {
         end = verify_later(r, report->target_revision);
+    } else if (report->target_revision < r->pushed->revision && follows_written_key(r, host)) {
+        counts = false;
     } else if (report->target_revision < r->pushed->revision) {
         struct bytes prefix = host->prefix;
         int64_t key_count = report->key_count;
@@ -103,8 +123,12 @@ static enum cli_exit judge(struct push_rollout *r, const struct mirror_host *hos
 
 /* ---- Waiting --------------------------------------------------------------------------------- */
 
-static enum cli_exit update_verdicts(struct push_rollout *r) {
-    enum cli_exit end = read_reports(r, r->command);
+static enum cli_exit update_verdicts(struct push_rollout *r, bool has_reports) {
+    enum cli_exit end = CLI_EXIT_OK;
+    if (has_reports)
+        choose_hosts(r);
+    else
+        end = read_reports(r, r->command);
     if (end == CLI_EXIT_OK && r->all.cluster_id != r->pushed->cluster_id) {
         cli_error("%s: the cluster was restored or replaced after this %s; %s again", r->command,
                   r->command, r->command);
@@ -130,10 +154,10 @@ enum cli_exit push_rollout_wait(struct push_rollout *r) {
     struct mirror_tally tally = mirror_tally(&r->all, r->flags);
     (void)cli_output_flush();
     if (tally.missing > 0)
-        cli_error("%s: waiting for hosts that run `phalanx mirror -report`: %zu of %zu so far",
+        cli_error("%s: waiting for hosts that run `phalanx mirror -report` or `phalanx run`: %zu of %zu so far",
                   r->command, tally.total, tally.total + tally.missing);
-    for (;;) {
-        enum cli_exit end = update_verdicts(r);
+    for (bool has_reports = false;;) {
+        enum cli_exit end = update_verdicts(r, has_reports);
         if (end != CLI_EXIT_OK && !cli_exit_is_outage(end) &&
             cli_caller_code(r->caller) != RPC_OUT_OF_RANGE)
             return end;
@@ -141,10 +165,8 @@ enum cli_exit push_rollout_wait(struct push_rollout *r) {
         bool is_settled = !tally.has_undecided_mirror && (tally.missing == 0 || tally.failed > 0);
         if ((end == CLI_EXIT_OK && is_settled) || clock_ms() >= give_up_at_ms)
             return push_conclude(r);
-        const struct rpc_watch_request changes = {bytes_of_text(r->scope), true,
-                                                  .from = r->all.revision + 1};
-        if (end == CLI_EXIT_OK) /* after a failure, the next read fails too */
-            (void)cli_wait_for_change(r->caller, r->command, changes, give_up_at_ms);
         (void)poll(NULL, 0, PAUSE_MS);
+        has_reports = end == CLI_EXIT_OK && /* after a failure, the watch would fail too */
+                      mirror_hosts_follow(&r->all, r->caller, r->command, r->scope, give_up_at_ms);
     }
 }

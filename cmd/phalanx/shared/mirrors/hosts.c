@@ -1,6 +1,7 @@
 #include "phalanx/shared/mirrors/hosts.h"
 
 #include "phalanx/client/pager.h"
+#include "phalanx/client/wait.h"
 #include "phalanx/output/output.h"
 
 /* Reports are small, so most fleets fit in the first page. */
@@ -42,6 +43,14 @@ static void insert(struct mirror_hosts *all, size_t at, struct bytes key) {
     all->hosts[at] = host;
 }
 
+/* `at` is the key's place among the hosts. */
+static void set_report(struct mirror_hosts *all, size_t at, const struct kv_item *item) {
+    if (at == all->count || !bytes_equal(all->hosts[at]->key, item->key))
+        insert(all, at, item->key);
+    all->hosts[at]->report = item->lease != 0 ? mirror_report_decode(item->value) : unleased;
+    all->hosts[at]->mod_revision = item->mod_revision;
+}
+
 /* Walks the known hosts and the keys together, as both are sorted. */
 static enum cli_exit merge(struct mirror_hosts *all, struct cli_pager *pager) {
     for (size_t at = 0;; at++) {
@@ -53,10 +62,7 @@ static enum cli_exit merge(struct mirror_hosts *all, struct cli_pager *pager) {
             all->hosts[at++]->report = vanished;
         if (!item)
             return CLI_EXIT_OK;
-        if (at == all->count || !bytes_equal(all->hosts[at]->key, item->key))
-            insert(all, at, item->key);
-        all->hosts[at]->report = item->lease != 0 ? mirror_report_decode(item->value) : unleased;
-        all->hosts[at]->mod_revision = item->mod_revision;
+        set_report(all, at, item);
     }
 }
 
@@ -72,6 +78,28 @@ enum cli_exit mirror_hosts_read(struct mirror_hosts *all, struct cli_caller *cal
     all->cluster_id = pager.page.cluster_id;
     cli_pager_close(&pager);
     return end;
+}
+
+static void take_event(void *context, const struct kv_event *event) {
+    struct mirror_hosts *all = context;
+    size_t at = 0;
+    all->revision = event->item.mod_revision;
+    if (!is_report(event->item.key))
+        return;
+    while (at < all->count && bytes_compare(all->hosts[at]->key, event->item.key) < 0)
+        at++;
+    set_report(all, at, &event->item);
+    if (event->is_delete)
+        all->hosts[at]->report = vanished;
+}
+
+/* A new connection may lead to another cluster. */
+bool mirror_hosts_follow(struct mirror_hosts *all, struct cli_caller *caller, const char *command,
+                         const char *scope, uint64_t until_ms) {
+    const struct rpc_watch_request request = {bytes_of_text(scope), true, .from = all->revision + 1};
+    uint64_t dialed_at_ms = cli_caller_dialed_at_ms(caller);
+    return cli_wait_for_events(caller, command, request, until_ms, take_event, all) == CLI_EXIT_OK &&
+           all->revision >= request.from && cli_caller_dialed_at_ms(caller) == dialed_at_ms;
 }
 
 void mirror_host_put_fields(const struct mirror_host *host, struct json *json) {

@@ -34,6 +34,11 @@ struct mirror_hosts {
 enum cli_exit mirror_hosts_read(struct mirror_hosts *hosts, struct cli_caller *caller,
                                 const char *command, const char *scope);
 
+/* After a read: waits as cli_wait_for_change(), and applies the changes, so that a long rollout
+ * costs no more than its reports. False: read the reports again. */
+bool mirror_hosts_follow(struct mirror_hosts *hosts, struct cli_caller *caller, const char *command,
+                         const char *scope, uint64_t until_ms);
+
 /* Adds the fields to an open object. */
 void mirror_host_put_fields(const struct mirror_host *host, struct json *json);
 
