@@ -25,6 +25,7 @@ import million
 import mirror_cost
 import one_command
 import paired
+import rollout_cost
 import side_by_side
 import throughput
 import undo_time
@@ -149,6 +150,8 @@ def main():
             folder_time.measure(programs, results, keys=number("BENCH_MANY_KEYS", 1000000))
         if "bulk" in parts or "mirror" in parts:
             mirror_cost.measure(programs, results)
+        if "bulk" in parts or "rollout" in parts:
+            rollout_cost.measure(programs, results)
         if "bulk" in parts or "undo" in parts:
             undo_time.measure(programs, results, keys=100000)
         if "cluster" in parts:

@@ -41,6 +41,7 @@
 #   footprint    one node: memory, bytes written, starts; includes du and folders
 #   undo         one node: `phalanx undo` of 100,000 keys beside their import; also part of bulk
 #   mirror       one node: CPU time of `phalanx mirror` per change, and `push -wait` with 200 mirrors; also part of bulk
+#   rollout      one node: the server's work for a change that reaches 20 and 200 hosts of `phalanx run`; also part of bulk
 #   du           one node: CPU time of `phalanx du` with BENCH_MANY_KEYS keys, and with a tenth of them
 #   folders      one node: time to list 100 subfolders with BENCH_MANY_KEYS keys below them, and with 100
 #   cluster      clusters: operations a second with so many in flight; latency at equal rates, of
