@@ -13,8 +13,8 @@
 /* A host of `run KEY` reports on the empty folder KEY/. */
 static bool follows_key(const struct mirror_host *host, struct bytes key) {
     bool may_be_run = host->report.group != 0 || host->report.state == MIRROR_VANISHED;
-    return may_be_run && host->report.key_count == 0 &&
-           host->prefix.len == key.len + 1 && has_prefix(host->prefix, key);
+    return may_be_run && host->report.key_count == 0 && host->prefix.len == key.len + 1 &&
+           has_prefix(host->prefix, key);
 }
 
 static bool follows_written_key(const struct push_rollout *r, const struct mirror_host *host) {
@@ -28,8 +28,8 @@ static void choose_hosts(struct push_rollout *r) {
     const struct bytes pushed = bytes_of_text(r->pushed->target.path);
     for (size_t i = 0; i < r->all.count; i++) {
         struct mirror_host *host = r->all.hosts[i];
-        bool is_inside = r->pushed->target.is_key ? follows_key(host, pushed)
-                                                  : has_prefix(host->prefix, pushed);
+        bool is_inside =
+            r->pushed->target.is_key ? follows_key(host, pushed) : has_prefix(host->prefix, pushed);
         host->is_ignored = !is_inside && !has_prefix(pushed, host->prefix);
     }
 }
@@ -154,7 +154,8 @@ enum cli_exit push_rollout_wait(struct push_rollout *r) {
     struct mirror_tally tally = mirror_tally(&r->all, r->flags);
     (void)cli_output_flush();
     if (tally.missing > 0)
-        cli_error("%s: waiting for hosts that run `phalanx mirror -report` or `phalanx run`: %zu of %zu so far",
+        cli_error("%s: waiting for hosts that run `phalanx mirror -report` or `phalanx run`: %zu "
+                  "of %zu so far",
                   r->command, tally.total, tally.total + tally.missing);
     for (bool has_reports = false;;) {
         enum cli_exit end = update_verdicts(r, has_reports);

@@ -96,9 +96,11 @@ static void take_event(void *context, const struct kv_event *event) {
 /* A new connection may lead to another cluster. */
 bool mirror_hosts_follow(struct mirror_hosts *all, struct cli_caller *caller, const char *command,
                          const char *scope, uint64_t until_ms) {
-    const struct rpc_watch_request request = {bytes_of_text(scope), true, .from = all->revision + 1};
+    const struct rpc_watch_request request = {bytes_of_text(scope), true,
+                                              .from = all->revision + 1};
     uint64_t dialed_at_ms = cli_caller_dialed_at_ms(caller);
-    return cli_wait_for_events(caller, command, request, until_ms, take_event, all) == CLI_EXIT_OK &&
+    return cli_wait_for_events(caller, command, request, until_ms, take_event, all) ==
+               CLI_EXIT_OK &&
            all->revision >= request.from && cli_caller_dialed_at_ms(caller) == dialed_at_ms;
 }
 

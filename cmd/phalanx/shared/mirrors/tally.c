@@ -135,7 +135,9 @@ void mirror_explain_missing(const struct mirror_hosts *all, const struct cli_fla
         (void)fputs(separator, stderr);
         cli_print_escaped(stderr, host.name);
     }
-    (void)fprintf(stderr, "; check that they run `phalanx mirror -report` or `phalanx run` for %s\n", prefix);
+    (void)fprintf(stderr,
+                  "; check that they run `phalanx mirror -report` or `phalanx run` for %s\n",
+                  prefix);
 }
 
 void mirror_explain_lesser_host(const struct mirror_tally *tally, const char *preface,
