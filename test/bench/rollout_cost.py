@@ -42,8 +42,8 @@ def rollout_cost(programs, hosts):
         server.wait_until_open()
         cli(programs, server, "put", "prod/NUMBER", "0", "-timeout", "60s")
         for number in range(hosts):
-            host = subprocess.Popen([programs.bin / "phalanx", "run", "prod", "-addr", server.address, "-timeout", "60s",
-                                     "-dir", state, "-hostname", f"web-{number}", "--", "sleep", "1d"],
+            flags = "-addr", server.address, "-timeout", "60s", "-dir", state, "-hostname", f"web-{number}"
+            host = subprocess.Popen([programs.bin / "phalanx", "run", "prod", *flags, "--", "sleep", "1d"],
                                     stderr=subprocess.DEVNULL)
             stack.callback(stack.enter_context(host).kill)
         roll_out(0)  # waits for the hosts to start

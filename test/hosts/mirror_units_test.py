@@ -1,7 +1,7 @@
 """The units and the pipeline of docs/use.md, as printed, with Debian's nginx and HAProxy and the least rights.
 
-Each case judges by what the hosts serve. node-1 is the canary, and also runs Phalanx and the pipeline. A boot stops the
-services, and then starts multi-user.target, so systemd orders them in one transaction."""
+Each case judges by what the hosts serve. node-1 also runs Phalanx and the pipeline. A boot stops the services, and then
+starts multi-user.target, so systemd orders them in one transaction."""
 
 import shutil
 
@@ -93,10 +93,9 @@ class Fleet:
         return self.adapted(manual.blocks(heading)[0])
 
     def install(self, host):
-        stage = "canary" if host is self.first else "main"
         for language, path, text in GUIDE:
             if path.startswith("/"):
-                content = self.adapted(text).replace("STAGE=main", f"STAGE={stage}") if language == "ini" else text
+                content = self.adapted(text) if language == "ini" else text
                 host.run(f"install -D -m 644 /dev/stdin {self.adapted(path)}", content)
         host.run(self.printed("systemd units"))
 
@@ -115,18 +114,26 @@ class Fleet:
     def output(self):
         return (self.shared / "deploy.log").read_text()
 
-    def expect_end(self, color, *errors):
-        """The pipeline fails with these errors, or else succeeds. By then, every host serves this color."""
+    def expect_end(self, color, *errors, hosts=None):
+        """The pipeline fails with these errors, or else succeeds. By then, these hosts or all serve this color."""
         path = self.shared / "status"
-        status = wait_until(lambda: path.exists() and path.read_text(), 240, "the end of the pipeline")
+        status = wait_until(lambda: path.exists() and path.read_text(), 360, "the end of the pipeline")
         said = self.output()
         expect((int(status) != 0) == bool(errors) and all(error in said for error in errors), status, errors, said)
-        served = [self.served(host) for host in self.hosts]
+        served = [self.served(host) for host in hosts or self.hosts]
         expect(set(served) == {color}, served, said)
 
-    def deploy(self, color, *errors):
+    def deploy(self, color, *errors, hosts=None):
         self.start_pipeline()
-        self.expect_end(color, *errors)
+        self.expect_end(color, *errors, hosts=hosts)
+
+    def stop_at_first_host(self, color, *errors):
+        self.deploy(color, *errors)
+        expect([self.output().count(verdict) for verdict in (": rejected", ": not tried")] == [1, 2], self.output())
+
+    def revert(self, color):
+        self.first.run("cd repo; git revert --no-edit HEAD")
+        self.deploy(color)
 
     def served(self, host):
         return host.run(f"curl -s -m 10 -H 'Host: {SITE_NAME}' 127.0.0.1 || true")
@@ -164,35 +171,35 @@ class Fleet:
         wait_until((self.shared / "held").exists, 60, "the reload")
 
 
-def faulty_commits_are_undone(fleet, unresolved):
-    canary, _, last = fleet.hosts
-    for host in last, canary:  # at first, the other two hosts load the commit
-        host.run(TAKE_PORT)
-        fleet.commit(f"red-{host.name}", port=TAKEN_PORT)
-        fleet.deploy("blue", f"{host.name}: rejected", "Address already in use")
-        fleet.reboot_all("blue")
-
-    fleet.commit("red", backend="127.0.0.1:8001")
-    fleet.deploy("blue", "node-1: failed to reload", "returned error: 50")
-    expect("/main/" not in fleet.output(), "the commit got past the canary")
+def faulty_commits_are_stopped(fleet, unresolved):
+    last = fleet.hosts[2]
+    last.run(TAKE_PORT)
+    fleet.commit("red", port=TAKEN_PORT)
+    fleet.deploy("blue", "node-3: rejected", "Address already in use", hosts=[last])
+    fleet.revert("blue")
     fleet.reboot_all("blue")
 
-    fleet.commit("green", backend="shop:8000")
+    fleet.commit("red", backend="127.0.0.1:8001")
+    fleet.stop_at_first_host("blue", "returned error: 50")
+    fleet.revert("blue")
+
+    fleet.commit("red", backend="shop:8000")
+    fleet.stop_at_first_host("blue", unresolved)
     for host in fleet.hosts:
-        fleet.deploy("blue", f"{host.name}: rejected", unresolved)
         host.run("echo 127.0.0.1 shop >>/etc/hosts")
+    fleet.commit("green", backend="shop:8000")
     fleet.deploy("green")
     fleet.reboot_all("green")
 
 
 @test
 def nginx_survives_a_taken_port_a_wrong_backend_and_an_unknown_name(story):
-    faulty_commits_are_undone(Fleet(story), "host not found")
+    faulty_commits_are_stopped(Fleet(story), "host not found")
 
 
 @test
 def haproxy_survives_a_taken_port_a_wrong_backend_and_an_unknown_name(story):
-    faulty_commits_are_undone(Fleet(story, "haproxy"), "could not resolve")
+    faulty_commits_are_stopped(Fleet(story, "haproxy"), "could not resolve")
 
 
 @test
@@ -200,11 +207,11 @@ def neither_the_default_site_nor_a_redirect_passes_for_the_backend(story):
     fleet = Fleet(story)
     expect("Welcome to nginx" in fleet.first.run("curl -sS 127.0.0.1"), "Debian's default site is disabled")
     fleet.commit("red", backend="127.0.0.1:8001")
-    fleet.deploy("blue", "node-1: failed to reload", "returned error: 502")
+    fleet.stop_at_first_host("blue", "returned error: 502")
     fleet.commit("red", name="shpo.example.com")
-    fleet.deploy("blue", "node-1: failed to reload", "returned error: 404")
+    fleet.stop_at_first_host("blue", "returned error: 404")
     fleet.commit("red", backend="127.0.0.1:8001", rule="if ($server_port = 80) { return 301 http://$host:82$uri; }")
-    fleet.deploy("blue", "node-1: failed to reload", "returned error: 502")
+    fleet.stop_at_first_host("blue", "returned error: 502")
 
 
 @test
@@ -214,11 +221,12 @@ def a_redirect_to_https_passes_once_curl_trusts_the_certificate(story):
     fleet.first.run(f"openssl req -x509 -nodes -subj /CN={SITE_NAME} -keyout site.key -out site.pem")
     fleet.first.run("cat >repo/nginx/https.conf", HTTPS_SITE)
     fleet.commit("green", rule="if ($uri = /health) { return 301 https://$host$uri; }")
-    fleet.deploy("blue", "node-1: failed to reload", "curl: (60)")
+    fleet.stop_at_first_host("blue", "curl: (60)")
     for host in fleet.hosts:
         host.run("sed -i 's|curl |&--cacert /srv/site.pem |' /etc/systemd/system/mirror.service\n"
                  "systemctl daemon-reload; systemctl restart mirror")
-    fleet.deploy("green")
+    fleet.commit("yellow", rule="if ($uri = /health) { return 301 https://$host$uri; }")
+    fleet.deploy("yellow")
 
 
 @test
@@ -226,7 +234,7 @@ def haproxy_works_without_a_master_socket_and_with_a_second_folder(story):
     fleet = Fleet(story, "haproxy", distribution=LIKE_RED_HAT)
     fleet.first.run("[ ! -e /run/haproxy-master.sock ]; " + TAKE_PORT)
     fleet.commit("red", port=TAKEN_PORT)
-    fleet.deploy("blue", "node-1: rejected", "Address already in use")
+    fleet.deploy("blue", "node-1: rejected", "Address already in use", hosts=[fleet.first])
 
     fleet.first.run("mkdir repo/haproxy/conf.d; echo backend other >repo/haproxy/conf.d/other.cfg")
     fleet.commit("green", backend="127.0.0.1:8000\n  use_backend other if FALSE")
@@ -234,7 +242,7 @@ def haproxy_works_without_a_master_socket_and_with_a_second_folder(story):
 
     story.say("a new worker that exits at once confirms nothing")
     fleet.commit("red", backend="127.0.0.1:8000\nglobal\n  chroot /missing")
-    fleet.deploy("green", "node-1: rejected", "chroot")
+    fleet.stop_at_first_host("green", "chroot")
 
 
 @test
@@ -266,10 +274,7 @@ def a_host_without_pgrep_says_so(story):
 def a_changed_zone_is_rejected_and_a_new_host_gets_the_last_good_files(story):
     fleet = Fleet(story, spare_count=1)
     fleet.commit("red", key="$server_name")
-    fleet.deploy("blue", "node-1: rejected", "previously it used")
-    fleet.first.run("echo 127.0.0.1 shop >>/etc/hosts")
-    fleet.commit("red", backend="shop:8000")
-    fleet.deploy("blue", "node-2: rejected")
+    fleet.stop_at_first_host("blue", "previously it used")
     (new,) = fleet.spares
     fleet.install(new)
     fleet.wait_for_color(new, "blue")
@@ -288,47 +293,49 @@ def a_dead_mirror_is_named_although_its_host_mirrors_another_folder(story):
     for host in fleet.hosts[1:]:
         host.run("systemd-run -p User=root phalanx mirror nginx/pages/ /var/www/pages -report -context web")
     fleet.commit("green")
-    fleet.deploy("blue", "node-3: missing")
+    fleet.deploy("green", "node-3", hosts=fleet.hosts[:2])
     expect("check each mirrored folder by itself" in fleet.monitor())
     last.run("systemctl start mirror")
-    fleet.deploy("green")
-    expect(fleet.output().endswith("2 of 2 hosts loaded the files\n"))
+    fleet.wait_for_color(last, "green")
 
 
 @test
-def a_host_may_shut_down_after_it_has_loaded(story):
+def a_stopped_service_fails_the_job_but_holds_nobody_back(story):
     fleet = Fleet(story)
-    early = fleet.hosts.pop(1)
-    hold = fleet.hold_reloads(fleet.hosts[1])
-    fleet.commit("green")
-    fleet.start_pipeline()
-    wait_until(lambda: "node-2: loaded" in fleet.output(), 60, "the verdict")
-    fleet.shut_down(early)
-    fleet.wait_for_alert("are missing: node-2;")
-    hold.unlink()
-    fleet.expect_end("green")
-    fleet.first.run("systemctl stop phalanx")
-    fleet.boot(early)
-    expect(fleet.served(early) == "green", "after a boot without a cluster")
-
-
-@test
-def a_cancelled_job_is_undone_and_a_stopped_service_fails_a_rerun(story):
-    fleet = Fleet(story)
-    last = fleet.hosts.pop()
+    last = fleet.hosts[2]
     last.run("systemctl stop nginx")
-    fleet.deploy("blue", "nginx is stopped")
+    fleet.commit("green")
+    fleet.deploy("green", "nginx is stopped", hosts=fleet.hosts[:2])
     last.run("[ $(systemctl is-active nginx) = inactive ]; systemctl start nginx")
-    fleet.hosts.append(last)
-    fleet.deploy("blue")
-    hold = fleet.hold_reloads(last)
-    fleet.commit("red")
-    fleet.start_pipeline()
-    fleet.wait_until_held()
-    fleet.first.run("kill $(cat pid)")
-    wait_until(lambda: "Restoring" in fleet.output(), 60, "the undo")
-    hold.unlink()
-    fleet.expect_end("blue", "Restoring the previous files of canary")
+    fleet.wait_for_color(last, "green")
+    wait_until(lambda: fleet.monitor().endswith("exit 0\n"), 60, "that all mirrors have loaded")
+    fleet.first.run("systemctl stop phalanx")
+    fleet.shut_down(last)
+    fleet.boot(last)
+    expect(fleet.served(last) == "green", "after a boot without a cluster")
+
+
+SHOP = """#!/bin/sh
+exec socat TCP-LISTEN:$PORT,fork,reuseaddr SYSTEM:'sed -n /^.$/q; echo HTTP/1.0 200 OK; echo; echo $DB_PASSWORD'
+"""
+
+
+@test
+def the_unit_of_run_follows_a_new_password_and_starts_without_a_cluster(story):
+    host = Fleet(story).first
+    host.run(AS_ROOT + "phalanx put shop/prod/settings/PORT 8100; phalanx put shop/prod/secrets/DB_PASSWORD old\n" +
+             manual.blocks("Restart programs one host at a time")[0])
+    host.run("install -D /dev/stdin /usr/local/bin/shop", SHOP)
+    host.run("useradd -m shop; su shop -c 'phalanx context save shop' <invitation.env; systemctl enable --now shop")
+
+    def wait_for(password):
+        wait_until(lambda: host.run("curl -s localhost:8100 || true") == f"{password}\n", 60, password)
+
+    wait_for("old")
+    host.run(AS_ROOT + "phalanx put vault/DB_PASSWORD new; phalanx cp vault shop/prod/secrets -wait 2m")
+    wait_for("new")
+    host.run("systemctl stop phalanx; systemctl restart shop")
+    wait_for("new")
 
 
 def a_boot_ends_with_the_last_good_files(fleet):
@@ -342,19 +349,16 @@ def a_boot_ends_with_the_last_good_files(fleet):
     last.run("systemctl kill -s STOP mirror; systemctl kill -s KILL mirror; systemctl stop mirror")
     hold.unlink()
     fleet.shut_down(last)
-    fleet.expect_end("blue", "node-3: vanished")
+    fleet.expect_end("green", "node-3: vanished")
     last.run(f"grep -rq 'green' /etc/{fleet.service}")
     fleet.boot(last)
+    fleet.wait_for_alert("Address already in use")
     fleet.wait_for_color(last, "blue")
 
     fleet.shut_down(last)
-    fleet.pipeline = fleet.pipeline.replace(",node-3", "")
-    fleet.deploy("green")
-    for _ in "a new check", "the stored rejection":
-        fleet.boot(last)
-        fleet.wait_for_alert("Address already in use")
-        expect(fleet.served(last) == "blue")
-        fleet.shut_down(last)
+    fleet.boot(last)
+    fleet.wait_for_alert("has rejected it before")
+    expect(fleet.served(last) == "blue")
 
 
 @test

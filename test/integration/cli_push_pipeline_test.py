@@ -11,7 +11,7 @@ from support.shell import ERROR, OK
 from support.story import CLI, ROOT, wait_until
 
 SCRIPT = next(text for _, name, text in blocks(ROOT / "docs/use.md") if name == "deploy.sh")
-STAGES = {"web-1": "canary", "web-2": "main", "web-3": "main"}
+HOSTS = "web-1", "web-2", "web-3"
 
 
 class Pipeline:
@@ -23,10 +23,10 @@ class Pipeline:
         (self.folder / "deploy.sh").write_text(SCRIPT)
         self.run(f"phalanx context save ci -addr {site.address}; mkdir nginx\n"
                  "git init -q; git config user.name ci; git config user.email ci@example.com")
-        for host, stage in STAGES.items():
-            Background(story, site.address, "mirror", f"nginx/{stage}/", host, "-report", "-hostname", host,
-                       "-exec", "while [ -e hold ]; do sleep 0.05; done")
-        wait_until(lambda: site.ok("mirrors", "-timeout", "60s").count(b"loaded") == len(STAGES), 60, "the reports")
+        for host in HOSTS:
+            Background(story, site.address, "mirror", "nginx/", host, "-report", "-rolling", "-hostname", host,
+                       "-check", f"! grep -qs red {host}/site")
+        wait_until(lambda: site.ok("mirrors", "-timeout", "60s").count(b"loaded") == len(HOSTS), 60, "the reports")
         self.commit("blue")
 
     def start(self, text):
@@ -46,7 +46,7 @@ class Pipeline:
         self.run(f"printf {color} >nginx/site; git add nginx; git commit -qm {color}")
 
     def colors(self):
-        return {(self.folder / host / "site").read_text() for host in STAGES}
+        return {(self.folder / host / "site").read_text() for host in HOSTS}
 
 
 @test
@@ -61,17 +61,14 @@ def a_folder_that_git_archives_without_files_deletes_nothing(story):
 
 
 @test
-def the_script_deploys_and_undoes_when_pasted_into_a_ci_step(story):
+def a_bad_commit_stops_at_one_host_when_the_script_is_pasted_into_a_ci_step(story):
     pipeline = Pipeline(story)
     pipeline.run(SCRIPT)
     pipeline.commit("red")
-    (story.directory / "hold").touch()
-    job = pipeline.start(SCRIPT)
-    wait_until(lambda: "red" in pipeline.colors(), 60, "the canary's update")
-    job.terminate()
-    wait_until(lambda: "Restoring" in pipeline.output(), 60, "the undo")
-    (story.directory / "hold").unlink()
-    expect(job.wait(120) != OK and pipeline.colors() == {"blue"}, pipeline.output())
+    pipeline.run(SCRIPT, ERROR)
+    expect(pipeline.output().count("not tried") == 2 and pipeline.colors() == {"blue"}, pipeline.output())
+    pipeline.run("git revert --no-edit HEAD")
+    pipeline.run(SCRIPT)
 
 
 if __name__ == "__main__":

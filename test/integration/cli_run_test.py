@@ -109,7 +109,8 @@ def starts_in_an_outage_from_a_private_file_but_not_after_a_refusal(story):
 @test
 def signals_reach_the_program_and_a_stop_during_a_trial_is_no_verdict(story):
     hosts = Hosts(story)
-    program = "trap 'echo hup >>journal' HUP; trap 'exit 9' TERM; echo start a $COLOR >>journal; while sleep 0.1; do :; done"
+    program = ("trap 'echo hup >>journal' HUP; trap 'exit 9' TERM\n"
+               "echo start a $COLOR >>journal; while sleep 0.1; do :; done")
     hosts.run("a", "-check", "[ $COLOR = blue ]", command=("sh", "-c", program))
     hosts.wait_for("loaded")
     hosts["a"].send_signal(signal.SIGHUP)
