@@ -102,6 +102,8 @@ enum cli_exit cli_run_whoami(const struct cli_invocation *invocation);
 enum cli_exit cli_run_keygen(const struct cli_invocation *invocation);
 enum cli_exit cli_run_cert(const struct cli_invocation *invocation);
 enum cli_exit cli_run_cert_revoke(const struct cli_invocation *invocation);
+enum cli_exit cli_run_hide(const struct cli_invocation *invocation);
+enum cli_exit cli_run_unhide(const struct cli_invocation *invocation);
 enum cli_exit cli_run_revocations(const struct cli_invocation *invocation);
 enum cli_exit cli_run_login(const struct cli_invocation *invocation);
 enum cli_exit cli_run_auth_enable(const struct cli_invocation *invocation);

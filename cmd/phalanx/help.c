@@ -26,7 +26,8 @@ static const struct {
     {"backup", "Backup and recovery", " snapshot backup recover "},
     {"migration", "Export and import", " export import "},
     {"membership", "Membership and placement", " members member transfer-leader leader reads "},
-    {"security", "Security", " invite whoami keygen cert revocations login auth user role "},
+    {"security", "Security",
+     " invite whoami hide unhide keygen cert revocations login auth user role "},
     {"setup", "Setup", " context version completion help "},
 };
 

@@ -125,6 +125,7 @@ static void put_version(struct json *j, const char *name, const struct kv_revisi
     json_i64(j, "revision", version->item.mod_revision);
     json_i64(j, "version", version->item.version);
     json_bool(j, "deleted", version->is_deletion);
+    json_bool(j, "hidden", version->is_hidden);
     put_value(j, version->item.value, value_bytes_max);
     json_hex(j, "lease", (uint64_t)version->item.lease);
     json_bool(j, "is_lock", kv_item_is_lock(&version->item));
@@ -171,6 +172,7 @@ static void put_change(struct json *j, const struct kv_listed_change *change) {
     json_open(j, NULL, '{');
     json_i64(j, "revision", change->revision);
     put_key(j, change->key, false);
+    json_bool(j, "hidden", change->is_hidden);
     put_side(j, "old", change->kind != KV_CHANGE_CREATE, change->previous_value);
     put_side(j, "new", change->kind != KV_CHANGE_DELETE, change->value);
     put_author(j,

@@ -2,10 +2,14 @@
 """`phalanx invite` hands out access in one file, and `phalanx whoami` shows it."""
 
 import datetime
+import shlex
 import subprocess
 
 from support import expect, keyed, main, test
-from support.shell import ERROR, OK, PRECONDITION, USAGE, Shell
+from support.cluster import TIMINGS
+from support.network import Network
+from support.proto import etcd_auth
+from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE, Shell
 from support.story import CLI, wait_until
 from support.team import Person, Team
 from support.terminal import environment_of
@@ -90,6 +94,114 @@ def a_second_run_renews_but_hands_out_no_more_than_it_names(story):
     root.fails(PRECONDITION, "invite", "eve", "-read", "a", says=["more permissions"])
     root.fails(PRECONDITION, "invite", "ops", "-read", "a", says=["the role ops exists"])
     expect(root.ok("role", "show", "ann") == before and b"ops" not in root.ok("user", "list"))
+
+
+@test
+def a_name_that_is_given_twice_gets_the_wider_of_its_permissions(story):
+    team = Team(story)
+    team.invite("ann", "-read", "a", "-read", "a").fails(ERROR, "put", "a/k", "v", says=["permission"])
+    team.invite("bob", "-read", "a", "-write", "a").ok("put", "a/k", "v")
+    team.invite("eve", "-write", "a", "-read", "a").ok("put", "a/k", "v")
+    team.invite("ann", "-read", "a", "-read", "a/").fails(ERROR, "put", "a/k", "v", says=["permission"])
+    team.root.fails(PRECONDITION, "invite", "bob", "-read", "a", says=["more permissions"])
+
+
+def advised_pass(team, *words):
+    """Runs the command that the refusal of a pass prints."""
+    status, out, err = team.root("invite", *words, "-ttl", "90m")
+    expect((status, out) == (PRECONDITION, b""), words, status, err)
+    advised = shlex.split(err.decode().rpartition(": phalanx invite ")[2])
+    expect(advised[1:] == [*words[1:], "-ttl", "90m"], err)
+    return advised[0], team.invite(*advised)
+
+
+@test
+def a_pass_widens_no_earlier_file(story):
+    team = Team(story)
+    root = team.root
+    ann = team.invite("ann", "-read", "shop/prod")
+    name, oncall = advised_pass(team, "ann", "-write", "shop/prod")
+    expect(name == "ann-oncall" and oncall.ok("put", "shop/prod/a", "1") and hours_left(oncall) <= 1.5)
+    expect(advised_pass(team, "ann", "-read", "shop/prod", "-read", "my vault")[0] == "ann-oncall-2")
+    advised_pass(team, "ann-oncall", "-write", "shop/prod", "-write", "b")
+    ann.fails(ERROR, "put", "shop/prod/a", "2", says=["permission"])
+    ann.fails(ERROR, "get", "my vault", says=["permission"])
+    team.invite("ann-oncall", "-write", "shop/prod", "-ttl", "1h").ok("put", "shop/prod/a", "2")
+    expect(hours_left(team.invite("ann", "-read", "shop/prod", "-ttl", "1h")) <= 1, "a renewal widens nothing")
+
+    for step in ("user add bob:secret", "role add team", "role grant team read a/ -prefix", "user grant bob team",
+                 "role add bob", "role grant bob read a/ -prefix", "role grant bob read b/ -prefix"):
+        root.ok(*step.split())
+    advised_pass(team, "bob", "-read", "a/", "-read", "b/")  # the role of that name is not granted
+    root.ok("role", "delete", "bob")
+    team.invite("bob", "-read", "a/", "-ttl", "1h")
+    expect(root.ok("user", "show", "bob") == b"team\n", "no copy of a permission outlasts the role that it came from")
+
+
+def is_locked_out(person):
+    return person("whoami", "-timeout", "2s")[0] != OK
+
+
+@test
+def the_files_of_a_deleted_user_never_work_again(story):
+    team = Team(story)
+    root = team.root
+    bystander, leaked = (team.invite(name, "-read", "a") for name in ("ci2", "ci"))
+    root.ok("user", "delete", "ci")
+    root.fails(PRECONDITION, "user", "delete", "nobody")
+    expect(b"nobody" not in root.ok("revocations") and b" ci\n" not in root.ok("hide"))
+    root.ok("user", "add", "ci", "-no-password")
+    expect(is_locked_out(leaked))
+    renewed = team.invite("ci", "-read", "a")
+    renewed.fails(NOT_FOUND, "get", "a")
+    bystander.fails(NOT_FOUND, "get", "a")
+
+
+@test
+def etcds_api_revokes_nothing_but_the_next_invitation_does(story):
+    team = Team(story)
+    leaked = Person(story.directory / "thief")
+    leaked.ok("context", "save", "work", stdin=team.root.ok("invite", "ci", "-read", "a"))
+    leaked.ok("context", "use", "work")
+    client = team.connect("root", team.nodes[0])
+
+    def delete_user():
+        client.call("etcdserverpb.Auth/UserDelete", etcd_auth.AuthUserDeleteRequest(name="ci"),
+                    etcd_auth.AuthUserDeleteResponse)
+    delete_user()
+    team.root.ok("user", "add", "ci", "-no-password")
+    leaked.ok("whoami")
+    delete_user()
+    team.invite("ci", "-read", "a", "-ttl", "1h").ok("whoami")
+    expect(is_locked_out(leaked))
+
+
+@test
+def an_invitation_from_a_members_host_works_on_another_host(story):
+    network = Network(story)
+    network.start_name_server()
+    machines = network.machines(3, CLUSTER_KEY=keyed.OLD, INITIAL_ROOT_PASSWORD="secret", BCRYPT_COST=4,
+                                DISCOVERY_DNS="shop.internal", BOOTSTRAP_EXPECT=3, **TIMINGS)
+    network.tell("shop.internal", machines)
+    for machine in machines:
+        keyed.launch(machine, NODE_ID=machine.name)
+
+    def run_on(machine, *words, stdin="", **variables):
+        return subprocess.run([*machine.inside(), CLI, *words], input=stdin, capture_output=True, text=True,
+                              env=environment_of(story, **variables), check=False)
+
+    def as_root(*words):
+        return run_on(machines[0], *words, "-addr", "127.0.0.1:9000", "-timeout", "60s", PHALANX_CLUSTER_KEY=keyed.OLD)
+    wait_until(lambda: as_root("members").stdout.count("[fdaa:") == 3, 120, "three members")
+    invitation = as_root("invite", "ann", "-read", "a")
+    addresses = invitation.stdout.partition("PHALANX_ADDR=")[2].split()[0].split(",")
+    expect(sorted(addresses) == [*(machine.address for machine in machines), "shop.internal:9000"], invitation.stderr,
+           addresses)
+    laptop = network.machine("laptop", "fdaa::99")
+    expect(run_on(laptop, "context", "save", "work", "-", stdin=invitation.stdout).returncode == OK)
+    expect(run_on(laptop, "status", "-context", "work").returncode == OK)
+    doctor = run_on(laptop, "doctor", "-context", "work")
+    expect("critical" not in doctor.stdout.lower() and not doctor.stderr, doctor)
 
 
 @test

@@ -10,6 +10,7 @@ from support.examples import Program, Watcher, Writer, examples
 from support.keyed import launch
 from support.proto import kv
 from support.story import wait_until
+from support.team import Team
 from support.tls import Authority
 
 CODE = grpc.StatusCode
@@ -145,6 +146,16 @@ def the_tls_name_of_another_ca_comes_from_the_environment(story):
     for count, example in enumerate(examples().values(), 1):
         printed = example.run(example.write_command, **environment)
         expect(printed == f"revision {2 * count}\nrevision {2 * count + 1}\n", example.language, printed)
+
+
+@test
+def an_invitation_works_from_a_shell_and_with_its_quotes(story):
+    file = story.directory / "app.env"
+    file.write_bytes(Team(story).root.ok("invite", "app", "-write", "app/"))
+    as_docker_reads_it = dict(line.split("=", 1) for line in file.read_text().splitlines())
+    for example in examples().values():
+        expect(example.run(f"set -a; . {file}; {example.write_command}").count("revision") == 2, example.language)
+        expect(example.run(example.write_command, **as_docker_reads_it).count("revision") == 2, example.language)
 
 
 @test

@@ -1,6 +1,7 @@
 /* log: lists who changed which keys, the newest change first. It holds one page at a time. */
 #include "base/date.h"
 #include "kv/inspect.h"
+#include "phalanx/client/messages.h"
 #include "phalanx/commands.h"
 #include "phalanx/line/argument.h"
 #include "phalanx/output/advice.h"
@@ -46,7 +47,9 @@ static void print_json(struct log *l, const struct kv_listed_change *change) {
     json_text(&l->json, "action", kv_change_kind_text(change->kind));
     cli_json_bytes(&l->json, "key", change->key, l->flags->encoding);
     cli_origin_json(&l->json, &change->origin);
-    if (l->inspection.wants_values)
+    if (change->is_hidden)
+        json_bool(&l->json, "hidden", true);
+    else if (l->inspection.wants_values)
         cli_diff_json(&l->json, &before, &after);
     json_close(&l->json, '}');
 }
@@ -60,7 +63,10 @@ static bool print_text(const struct log *l, const struct kv_listed_change *chang
     printf("\t%s\t", kv_change_kind_text(change->kind));
     cli_print_line_bytes(stdout, change->key, l->flags->encoding);
     putchar('\n');
-    return !l->inspection.wants_values || cli_diff_print("log", &before, &after);
+    if (change->is_hidden)
+        puts("(the values are " CLI_HIDDEN_TEXT ")");
+    return !l->inspection.wants_values || change->is_hidden ||
+           cli_diff_print("log", &before, &after);
 }
 
 static enum cli_exit print_page(struct log *l) {

@@ -233,6 +233,31 @@ static void attempt_etcd(void *context, struct rpc_client *client, uint64_t time
         ret_outcome->code = RPC_OK;
 }
 
+/* The revision that a range, or the first range of a transaction, names; 0: none. */
+static int64_t revision_read_by(const struct kv_request *request, const struct kv_txn *txn) {
+    if (txn == NULL)
+        return request->operation == KV_RANGE ? request->range.revision : 0;
+    bool begins_with_range = txn->success_count > 0 && txn->success->kind == KV_OP_RANGE;
+    return begins_with_range ? txn->success->range.revision : 0;
+}
+
+/* etcd's API calls hidden values compacted. They are hidden if the server still has them. */
+static void tell_hidden_from_compacted(struct pursuit *p) {
+    struct cli_caller *caller = p->caller;
+    int64_t revision = revision_read_by(p->request, p->txn);
+    struct node_status status;
+    struct rpc_outcome outcome;
+    if (p->outcome.code != RPC_OUT_OF_RANGE || !strstr(p->outcome.detail, "compacted"))
+        return;
+    cli_caller__ask(caller, cli_pool_client(caller->pool), cli_caller__attempt_status, &status,
+                    p->deadline_ms, &outcome);
+    if (outcome.code == RPC_OK && revision > 0 && revision >= status.compact_revision)
+        (void)snprintf(caller->failures[p->asked].detail, sizeof outcome.detail,
+                       "the values at revision %" PRId64 " are " CLI_HIDDEN_TEXT "; root can "
+                       "read them, and `phalanx log` lists the changes",
+                       revision);
+}
+
 enum cli_exit cli_caller_etcd(struct cli_caller *caller, const char *command,
                               const struct kv_request *request, const struct kv_txn *txn,
                               bool may_repeat, struct kv_response *ret_response) {
@@ -246,6 +271,7 @@ enum cli_exit cli_caller_etcd(struct cli_caller *caller, const char *command,
     struct etcd_attempt attempt = {request, txn, ret_response, &p.retry};
     ret_response->cluster_id = 0; /* a request that was done already has no response */
     pursue(&p, true, attempt_etcd, &attempt);
+    tell_hidden_from_compacted(&p);
     if (p.outcome.code == RPC_OK && ret_response->cluster_id != 0)
         cli_caller__set_cluster(caller, ret_response->cluster_id, true);
     return conclude(&p, command, is_write ? &cli_write_advice : &cli_read_advice, "");

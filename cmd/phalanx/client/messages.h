@@ -29,6 +29,9 @@ struct failure cli_describe_failures(char (*addresses)[ADDRESS_BYTES_MAX],
                                      const struct rpc_outcome *failures, size_t last_asked,
                                      enum cli_exit end, bool is_source);
 
+/* A part of the failure of a request for old values that a hiding (node/hiding.h) covers. */
+#define CLI_HIDDEN_TEXT "hidden from this user"
+
 /* A key for a message: quoted, escaped, and shortened if it is long. */
 struct failure cli_quote_key(struct bytes key);
 

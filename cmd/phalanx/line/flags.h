@@ -91,6 +91,7 @@ enum cli_flag {
     CLI_FLAG_READ,
     CLI_FLAG_WRITE,
     CLI_FLAG_RUN,
+    CLI_FLAG_WITH_HISTORY,
     CLI_FLAG_HELP,
     CLI_FLAG_VERSION,
     CLI_FLAG_COUNT,
@@ -209,6 +210,7 @@ struct cli_flags {
     uint64_t since_at_ms; /* since 1970; 0: not given */
     struct cli_path_grant path_grants[CLI_PATH_GRANTS_MAX];
     size_t path_grant_count;
+    bool wants_history;
     bool wants_help;
     bool wants_version;
 };

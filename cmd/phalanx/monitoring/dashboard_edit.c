@@ -2,6 +2,7 @@
 
 #include "base/failure.h"
 #include "base/text.h"
+#include "phalanx/client/messages.h"
 #include "phalanx/monitoring/dashboard_rollback.h"
 #include "phalanx/shared/folder/commit.h"
 
@@ -54,7 +55,9 @@ static void respond_with_failure(const struct edit *edit, enum cli_exit end) {
     const struct cli_caller *caller = edit->editor->caller;
     enum rpc_code code = cli_caller_code(caller);
     const char *text = cli_caller_failure(caller);
-    if (code == RPC_OUT_OF_RANGE)
+    if (code == RPC_OUT_OF_RANGE && strstr(text, CLI_HIDDEN_TEXT) != NULL)
+        text = "that version is " CLI_HIDDEN_TEXT;
+    else if (code == RPC_OUT_OF_RANGE)
         text = "that version is no longer in the history; `phalanx undo` can also read a backup";
     else if (code == RPC_NOT_FOUND)
         text = "the lease of that version has ended, so the key would have been deleted with it";

@@ -1,7 +1,8 @@
 /* cert revoke, revocations. */
+#include "phalanx/security/revoke.h"
+
 #include "base/date.h"
 #include "os/clock.h"
-#include "phalanx/client/caller.h"
 #include "phalanx/client/probe.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
@@ -114,10 +115,14 @@ static void attempt(void *revocation, struct rpc_client *client, uint64_t timeou
     rpc_client_revoke(client, revocation, timeout_ms, ret_outcome);
 }
 
+enum cli_exit cli_revoke(struct cli_caller *caller, const char *command,
+                         struct revocation revocation) {
+    return cli_caller_read(caller, command, true, attempt, &revocation); /* safe to retry */
+}
+
 static enum cli_exit send_revocation(void *context, struct cli_caller *caller) {
     struct order *order = context;
-    enum cli_exit end = cli_caller_read(caller, "cert revoke", true, attempt,
-                                        &order->revocation); /* safe to retry */
+    enum cli_exit end = cli_revoke(caller, "cert revoke", order->revocation);
     if (end == CLI_EXIT_OK && order->revocation.serial.len == 0)
         (void)cli_caller_read(caller, "cert revoke", true, look_for_user, order);
     return end;

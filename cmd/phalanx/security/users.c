@@ -1,11 +1,15 @@
 /* auth, user, role: who may do what. */
+#include "os/clock.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/client/password.h"
 #include "phalanx/commands.h"
 #include "phalanx/line/argument.h"
 #include "phalanx/line/consent.h"
+#include "phalanx/output/advice.h"
 #include "phalanx/output/output.h"
 #include "phalanx/security/grants.h"
+#include "phalanx/security/hidings.h"
+#include "phalanx/security/revoke.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -151,8 +155,44 @@ enum cli_exit cli_run_user_password(const struct cli_invocation *invocation) {
     return set_password(invocation, KV_USER_PASSWORD, word(invocation, 0), NULL);
 }
 
+/* A certificate names its user, so it would work again for the next user of that name. etcd has no
+ * revocations. */
+static enum cli_exit revoke_certificates(const struct order *order, struct cli_caller *caller) {
+    const struct bytes user = order->request.auth.user;
+    cli_caller_expect(caller, RPC_UNIMPLEMENTED);
+    enum cli_exit end = cli_revoke(caller, "user delete",
+                                   (struct revocation){user, .issued_until_ms = clock_unix_ms()});
+    if (end == CLI_EXIT_OK || cli_caller_code(caller) == RPC_UNIMPLEMENTED)
+        return CLI_EXIT_OK;
+    (void)fputs("phalanx: user delete: the user is deleted, but its certificates would work again "
+                "for a new user of that name; revoke them with: ",
+                stderr);
+    cli_print_key_command(stderr, "cert revoke -all", user);
+    cli_print_connection_flags(stderr, order->invocation->flags);
+    (void)fputc('\n', stderr);
+    return end;
+}
+
+static enum cli_exit delete_user(void *context, struct cli_caller *caller) {
+    const struct order *order = context;
+    struct cli_hidings hidings = {caller, .command = "user delete"};
+    enum cli_exit end = carry_out(context, caller);
+    if (end == CLI_EXIT_OK)
+        end = revoke_certificates(order, caller);
+    if (end == CLI_EXIT_OK)
+        end = cli_hidings_read(&hidings);
+    if (end == CLI_EXIT_OK)
+        end = cli_hidings_lift_user(&hidings, order->request.auth.user);
+    cli_hidings_close(&hidings);
+    return end;
+}
+
 enum cli_exit cli_run_user_delete(const struct cli_invocation *invocation) {
-    return change(invocation, KV_USER_DELETE, word(invocation, 0), (struct bytes){0});
+    struct order order = {.invocation = invocation,
+                          .request = {.operation = KV_AUTH_CHANGE,
+                                      .auth = {.change = KV_USER_DELETE,
+                                               .user = word(invocation, 0)}}};
+    return cli_caller_run(invocation->flags, delete_user, &order);
 }
 
 enum cli_exit cli_run_user_grant(const struct cli_invocation *invocation) {

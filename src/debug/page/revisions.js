@@ -6,7 +6,7 @@ import { iso } from './format.js';
 import { clientOf } from './locks.js';
 import { folderLink, keyCell, percentEncoded } from './names.js';
 import { ABSENT } from './requests.js';
-import { deletionOf } from './versions.js';
+import { createHiddenNote, deletionOf } from './versions.js';
 
 /**
  * One key's change, under a line that names it.
@@ -23,6 +23,7 @@ function createChange(change) {
   const older = change.old ? { ...change.old, revision: change.revision - 1 } : ABSENT;
   const newer = change.new ? { ...change.new, revision: change.revision } : ABSENT;
   const action = change.new ? (change.old ? 'updated' : 'created') : deletionOf(change);
+  if (change.hidden) return createKeyChange(change, action, createHiddenNote('The values are'));
   const diff = change.key_is_cut ? element('p', { class: 'dim' }, 'The key is too long for this page.') : loadComparison(change.key_hex, older, newer);
   return createKeyChange(change, action, diff);
 }

@@ -17,6 +17,9 @@ function undoOf({ revision, cause }, hex) {
 /** @type {(version: {cause: string}) => string} */
 export const deletionOf = ({ cause }) => DELETIONS[cause] ?? 'deleted';
 
+/** @type {(subject: string) => HTMLElement} */
+export const createHiddenNote = (subject) => element('p', { class: 'dim' }, `${subject} hidden from this user.`);
+
 function createDetails(version, hex) {
   const text = element('pre');
   const details = element('details', {}, element('summary', { class: 'dim' }, 'Value'), text);
@@ -28,8 +31,9 @@ function createDetails(version, hex) {
 
 // How the value differs from the version before, and the value itself on request.
 function bodyOf(version, older, hex) {
-  if (version.deleted) return undoOf(version, hex);
-  return [...(older && !older.deleted ? [loadComparison(hex, older, version)] : []), createDetails(version, hex)];
+  if (version.deleted) return older?.hidden ? [] : undoOf(version, hex);
+  if (version.hidden) return [createHiddenNote('The value is')];
+  return [...(older && !older.deleted && !older.hidden ? [loadComparison(hex, older, version)] : []), createDetails(version, hex)];
 }
 
 function actionOf(version) {
@@ -46,7 +50,8 @@ function createRestoreButton(restore) {
 
 // The time is in UTC, as `phalanx get -time` takes it.
 function createVersion({ version, older, hex }, restore) {
-  const canRestore = !version.deleted && !isBinary(version);
+  const hasValue = !version.deleted && !version.hidden;
+  const canRestore = hasValue && !isBinary(version);
   const head = element(
     'p',
     {},
@@ -54,7 +59,7 @@ function createVersion({ version, older, hex }, restore) {
     element('span', { 'data-tone': version.deleted ? 'warn' : null }, actionOf(version)),
     element('time', {}, iso(version.at_ms) || 'time unknown'),
     element('span', {}, clientOf(version)),
-    version.deleted ? null : element('span', { class: 'dim' }, bytes(version.value_bytes)),
+    hasValue ? element('span', { class: 'dim' }, bytes(version.value_bytes)) : null,
     ...(canRestore ? createRestoreButton(() => restore(version)) : []),
   );
   return element('li', {}, head, ...bodyOf(version, older, hex));

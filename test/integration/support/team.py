@@ -1,8 +1,11 @@
 """A secure cluster, and the people who use it through the command line."""
 
 from support import keyed
+from support.client import Client
 from support.shell import Shell, run
 from support.story import expect
+
+import grpc
 
 
 class Person(Shell):
@@ -40,3 +43,15 @@ class Team:
         guest.ok("context", "save", "work", stdin=self.root.ok("invite", name, *flags, "-timeout", "60s"))
         guest.ok("context", "use", "work")
         return guest
+
+    def issue_files(self, name):
+        """The paths of the CA, of a new certificate for this user, and of its key."""
+        folder = self.story.directory / "certs"
+        expect(self.root("cert", name, "-dir", folder)[0] == 0)
+        return [folder / file for file in ("ca.pem", f"{name}.pem", f"{name}.key")]
+
+    def connect(self, name, node):
+        ca, cert, key = (file.read_bytes() for file in self.issue_files(name))
+        client = Client(node.address, grpc.ssl_channel_credentials(ca, key, cert), "phalanx.internal")
+        self.story.at_end(client.close)
+        return client

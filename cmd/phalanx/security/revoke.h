@@ -1,0 +1,11 @@
+/* Revokes client certificates. */
+#ifndef PHALANX_CLI_REVOKE_H
+#define PHALANX_CLI_REVOKE_H
+
+#include "phalanx/client/caller.h"
+
+/* Returns as cli_caller_etcd(). */
+enum cli_exit cli_revoke(struct cli_caller *caller, const char *command,
+                         struct revocation revocation);
+
+#endif

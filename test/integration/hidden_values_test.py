@@ -1,0 +1,370 @@
+#!/usr/bin/env python3
+"""Old values stay hidden on every reading path: before an invitation, and after `phalanx hide`."""
+
+import base64
+import json
+import re
+import urllib.parse
+
+from support import expect, keyed, main, test
+from support.client import CallFailed
+from support.proto import cluster, etcd_kv, inspect
+from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE
+from support.team import Team
+from support.watch import EtcdWatch, Watch
+from support.ways_in import Json, tls_context
+
+import grpc
+
+COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+
+
+def put(team, key, value):
+    return team.root.json("put", key, value)["revision"]
+
+
+def says_hidden(person, *words, status=ERROR):
+    got, out, err = person(*words)
+    expect(got == status and b"hidden" in out + err and b"compacted" not in err, words, got, out, err)
+    return out
+
+
+# ---- The commands
+
+
+@test
+def an_invitation_opens_no_value_that_was_moved_away_before_it(story):
+    team = Team(story)
+    put(team, "shop/prod/PORT", "8000")
+    leaked = put(team, "shop/prod/PASSWORD", "tulip42")
+    team.root.ok("mv", "shop/prod/PASSWORD", "vault/PASSWORD")
+    intern = team.invite("intern", "-write", "shop/prod")
+    for words, status in ((("log", "shop/prod", "-diff"), OK), (("log", "-diff", "-o", "json"), OK),
+                          (("history", "shop/prod/PASSWORD"), OK),
+                          (("get", "shop/prod/PASSWORD", "-rev", str(leaked)), ERROR),
+                          (("diff", "shop/prod", "shop/prod", "-rev", str(leaked)), ERROR),
+                          (("cp", "shop/prod", "shop/prod", "-rev", str(leaked)), ERROR),
+                          (("watch", "shop/prod/", "-prefix", "-rev", str(leaked)), ERROR),
+                          (("undo", "shop/prod"), OK),
+                          (("undo", "shop/prod", "-revisions", str(leaked + 1), "-yes"), ERROR)):
+        expect(b"tulip42" not in says_hidden(intern, *words, status=status), words)
+    expect(intern.ok("log", "shop/prod") == team.root.ok("log", "shop/prod"), "the log still tells who changed what")
+    expect(intern.ok("env", "shop/prod", "--", "printenv", "PORT") == b"8000\n")
+    expect(intern("mirror", "shop/prod/", story.directory / "etc", "-once")[0] == OK)
+    expect((story.directory / "etc/PORT").read_text() == "8000")
+
+    put(team, "shop/prod/PORT", "9000")
+    team.invite("intern", "-write", "shop/prod")  # a renewal hides no more
+    expect(b"-8000" in intern.ok("log", "shop/prod/PORT", "-diff"), "a value that was current then stays readable")
+    intern.ok("cp", "shop/prod", "shop/prod", "-rev", str(leaked + 1))
+    expect(intern.ok("get", "shop/prod/PORT") == b"8000")
+    for person in team.invite("auditor", "-read", "shop/prod", "-with-history"), team.root:
+        expect(person.ok("get", "shop/prod/PASSWORD", "-rev", str(leaked)) == b"tulip42")
+
+
+@test
+def a_wider_invitation_hides_only_the_past_of_the_new_keys(story):
+    team = Team(story)
+    ann = team.invite("ann", "-read", "a")
+    old = str([put(team, key, value) for value in "12" for key in ("a/k", "a/sub/k", "b/k")][2])
+    team.invite("ann", "-write", "a", "-write", "a/sub", "-read", "b")
+    expect(ann.ok("get", "a/k", "-rev", old) == ann.ok("get", "a/sub/k", "-rev", old) == b"1")
+    says_hidden(ann, "get", "b/k", "-rev", old)
+    words = "ann", "-write", "a", "-write", "a/sub", "-read", "b", "-with-history"
+    team.root.fails(PRECONDITION, "invite", *words, "-ttl", "1h", says=["ann-oncall", "-with-history"])
+    says_hidden(ann, "get", "b/k", "-rev", old)
+    team.invite(*words)
+    expect(ann.ok("get", "b/k", "-rev", old) == b"1")
+
+
+@test
+def hide_is_audited_listed_and_lifted_and_outlasts_a_restart(story):
+    team = Team(story)
+    root, node = team.root, team.nodes[0]
+    ann = team.invite("ann", "-read", "shop", "-with-history")
+    old = str([put(team, key, value) for value in ("old", "new") for key in ("shop/pw", "shop/pw2")][1])
+    expect(root.ok("hide") == b"no old values are hidden\n")
+    root.fails(NOT_FOUND, "hide", "shop/p", says=["nothing was hidden"])
+    root.fails(USAGE, "hide", "")
+    for words in ("hide", "shop/pw"), ("hide",):
+        ann.fails(ERROR, *words, says=["permission"])
+    for _ in range(2):
+        expect(root.json("hide", "shop/pw") == root.json("hide") == {"key": "shop/pw", "user": "", "revision": 5})
+    node.wait_for_log("action=HideHistory result=ok by=root")
+    expect(re.search(r"action=HideHistory result=ok by=root .* via=raft .* key=shop/pw revision=5", node.log()))
+
+    node.settings["GRPC_ADDR"] = node.address
+    expect(node.terminate() == 0)
+    keyed.wait_until_ready(keyed.launch(node))
+    says_hidden(ann, "get", "shop/pw", "-rev", old)
+    says_hidden(team.invite("bob", "-read", "shop", "-with-history"), "get", "shop/pw", "-rev", old)
+    expect(ann.ok("get", "shop/pw2", "-rev", old) == root.ok("get", "shop/pw", "-rev", old) == b"old")
+    root.fails(NOT_FOUND, "unhide", "shop", says=["phalanx hide"])
+    root.ok("unhide", "shop/pw")
+    expect(ann.ok("get", "shop/pw", "-rev", old) == b"old" and root.ok("hide", "-o", "json") == b"")
+
+    root.ok("hide", "shop")
+    root.ok("compact", "now")
+    ann.fails(ERROR, "get", "shop/pw", "-rev", old, says=["compacted"])
+
+
+@test
+def hide_is_refused_without_authentication(story):
+    team = Team(story, has_auth=False)
+    put(team, "pw", "1")
+    team.root.fails(PRECONDITION, "hide", "pw", says=["authentication is not enabled"])
+    expect(team.root.ok("hide", "-o", "json") == b"")
+
+
+@test
+def a_member_that_is_down_does_not_block_hiding_even_after_a_restart(story):
+    team = Team(story, size=3)
+    old = str([put(team, "pw", value) for value in "12"][0])
+    *running, down = team.nodes
+    for node in team.nodes:
+        expect(node.terminate() == 0)
+    for node in running:
+        keyed.launch(node)
+    team.root.ok("hide", "pw", "-timeout", "60s")
+    ann = team.invite("ann", "-read", "pw", "-with-history")
+    keyed.wait_until_ready(keyed.launch(down))
+    for node in team.nodes:
+        says_hidden(ann, "get", "pw", "-rev", old, "-addr", node.address, "-context", "work")
+
+
+@test
+def a_large_revision_is_streamed_without_its_hidden_values(story):
+    team = Team(story)
+    team.invite("ann", "-read", "big")
+    root, ann = (team.connect(name, team.nodes[0]) for name in ("root", "ann"))
+    for number in range(12):
+        root.put(f"big/{number}", b"x" * 1000000)
+    team.root.ok("delete", "big/", "-prefix")
+    revision = team.root.json("hide", "big")["revision"]
+    watches = [(EtcdWatch(client), has_previous) for client, has_previous in ((root, True), (ann, False)) * 2]
+    for watch, _ in watches:
+        watch.create("big/", "big0", start_revision=revision, prev_kv=True)
+    for watch, has_previous in watches:
+        expect(watch.next().created)
+        expect([event.HasField("prev_kv") for event in watch.next(60).events] == [has_previous] * 12)
+        watch.end()
+
+
+# ---- A model of who may see which version
+
+KEYS = "a", "a/x", "a/y", "a-eu/x", "b/x", "b/c/y"
+NAMES = "a", "a/", "a/x", "a-eu", "b", "b/c"
+SPANS = [(key, "") for key in KEYS] + [(folder + "/", folder + "0") for folder in ("a", "b", "b/c")]
+
+
+def selects(name, key):
+    return key == name or key.startswith(name.rstrip("/") + "/")
+
+
+def keys_of(span):
+    return [key for key in KEYS if key == span[0] or span[0] <= key < span[1]]
+
+
+class Model:
+    """A version is hidden from a user if a hiding of its key was made after it was replaced or deleted."""
+
+    def __init__(self):
+        self.states = {1: {}}  # by revision: key -> value. Each value is used once
+        self.grants = {}  # user -> names
+        self.hidings = {}  # (user, name) -> revision. The user "" is everybody but root
+
+    @property
+    def revision(self):
+        return max(self.states)
+
+    def may_read(self, user, span):
+        return user == "root" or any(selects(name, span[0]) for name in self.grants[user])
+
+    def hidden_until(self, user, span):
+        return max((revision for (whom, name), revision in self.hidings.items()
+                    if user != "root" and whom in ("", user) and any(selects(name, key) for key in keys_of(span))),
+                   default=1)
+
+    def visible(self, user, key):
+        first = self.hidden_until(user, (key, ""))
+        return {state[key] for revision, state in self.states.items() if revision >= first and key in state}
+
+    def changes(self, span):
+        """(revision, key, value, previous value), in order; an absent value is empty."""
+        return [(revision, key, *values) for revision in range(2, self.revision + 1) for key in sorted(keys_of(span))
+                for values in [[self.states[at].get(key, "") for at in (revision, revision - 1)]]
+                if values[0] != values[1]]
+
+
+class Reader:
+    """One user at one node. Each check compares a reading path with the model."""
+
+    def __init__(self, team, model, user, person):
+        node = team.story.random.choice(team.nodes)
+        self.team, self.node, self.model, self.user, self.person = team, node, model, user, person
+        self.client = team.connect(user, node)
+        self.spans = [span for span in SPANS if model.may_read(user, span)]
+        self.keys = [key for key, end in self.spans if not end]
+
+    def call(self, method, request, response_class):
+        return self.client.call(method, request, response_class)
+
+    def read_in_txn(self, *operations):
+        request = etcd_kv.TxnRequest(success=[{"request_txn": {"success": operations}}])
+        response = self.call("etcdserverpb.KV/Txn", request, etcd_kv.TxnResponse)
+        return response.responses[0].response_txn.responses[0].response_range
+
+    def check_ranges(self, span, revision):
+        request = etcd_kv.RangeRequest(key=span[0].encode(), range_end=span[1].encode(), revision=revision)
+        idle_write = {"request_delete_range": {"key": b"scratch"}}
+        state = self.model.states[revision]
+        expected = {key: state[key] for key in keys_of(span) if key in state}
+        for read in (lambda: self.call("etcdserverpb.KV/Range", request, etcd_kv.RangeResponse),
+                     lambda: self.read_in_txn({"request_range": request}),
+                     lambda: self.read_in_txn({"request_range": request}, idle_write)):
+            try:
+                got = {item.key.decode(): item.value.decode() for item in read().kvs}
+            except CallFailed as failed:
+                got = failed.detail
+            is_hidden = revision < self.model.hidden_until(self.user, span)
+            expect(got == (COMPACTED if is_hidden else expected), self.user, span, revision, got)
+
+    def check_watches(self, span, first):
+        until = self.model.hidden_until(self.user, span)
+        expected = [(revision, key, value, previous if revision > until else "")
+                    for revision, key, value, previous in self.model.changes(span) if revision >= first]
+        watch, got = EtcdWatch(self.client), []
+        watch.create(*span, start_revision=first, prev_kv=True)
+        expect(watch.next().created)
+        native = Watch(self.client, span[0], prefix=bool(span[1]), start=first)
+        if first < until:
+            answer = watch.next()
+            expect(answer.canceled and answer.compact_revision == until and not answer.events, answer)
+            try:
+                expect(not any(answer.changes for answer in native))
+            except CallFailed as failed:
+                expect(failed.code == grpc.StatusCode.OUT_OF_RANGE and "hidden" in failed.detail, failed)
+        else:
+            while len(got) < len(expected):
+                got += [(event.kv.mod_revision, event.kv.key.decode(), event.kv.value.decode(),
+                         event.prev_kv.value.decode()) for event in watch.next().events]
+            expect(sorted(got) == expected, self.user, span, first, got, expected)
+        watch.end()
+        native.cancel()
+
+    def page(self, view, key):
+        query = urllib.parse.urlencode({"view": view, "prefix": key})
+        request = cluster.GetPageRequest(http_request=f"GET /debug/data?{query} HTTP/1.1\r\n\r\n".encode())
+        response = self.call("phalanx.v1.ClusterService/GetPage", request, cluster.GetPageResponse)
+        return json.loads(response.http_response.partition(b"\r\n\r\n")[2])
+
+    def check_lists(self):
+        request = inspect.ListChangesRequest(limit=1000, with_values=True)
+        listed = self.call("phalanx.v1.InspectService/ListChanges", request, inspect.ListChangesResponse).changes
+        on_page = str(self.page("changes", ""))
+        for key in self.keys:
+            until = self.model.hidden_until(self.user, (key, ""))
+            got = [(one.revision, key, one.value.decode(), one.previous_value.decode(), one.hidden)
+                   for one in reversed(listed) if one.key == key.encode()]
+            expect(got == [(*change, False) if change[0] > until else (*change[:2], "", "", True)
+                           for change in self.model.changes((key, ""))], self.user, key, got)
+            versions = self.page("versions", key)
+            shown = {one["value"] for one in versions["versions"] if not one["deleted"] and not one["hidden"]}
+            expect(shown == self.model.visible(self.user, key) or versions["more"], self.user, key, versions)
+            on_page += str(versions)
+        self.expect_only_visible(on_page)
+
+    def check_gateway(self, key, revision):
+        self.team.root.ok("user", "password", self.user, stdin=b"pw\n")
+        token = self.team.root.ok("login", self.user, stdin=b"pw\n").decode().strip()
+        gateway = Json(self.team.story, self.node, tls_context(*self.team.issue_files(self.user)))
+        _, body = gateway.post("/v3/kv/range", {"key": base64.b64encode(key.encode()).decode(), "revision": revision},
+                               token)
+        expect((body.get("message") == COMPACTED) == (revision < self.model.hidden_until(self.user, (key, ""))), body)
+        self.expect_only_visible(str([base64.b64decode(item["value"]) for item in body.get("kvs", [])]))
+
+    def check_commands(self, key, revision):
+        expect(set(re.findall(r"<.*?>", self.person("history", key)[1].decode())) == self.model.visible(self.user, key),
+               self.user, key)
+        for words in ("log", "-diff"), ("get", key, "-rev", str(revision)), ("export", key, "-rev", str(revision)):
+            self.expect_only_visible(str(self.person(*words)))
+
+    def expect_only_visible(self, text):
+        visible = set().union(*(self.model.visible(self.user, key) for key in self.keys))
+        expect(set(re.findall(r"<\d+ .*?>", text)) <= visible, self.user, "sees hidden values in", text)
+
+    def check_all(self, chance):
+        for span in self.spans:
+            until = self.model.hidden_until(self.user, span)
+            for revision in {max(until - 1, 1), until, chance.randint(1, self.model.revision)}:
+                self.check_ranges(span, revision)
+                self.check_watches(span, revision)
+        self.check_lists()
+        for check in self.check_commands, self.check_gateway:
+            check(chance.choice(self.keys), chance.randint(1, self.model.revision))
+
+
+class Operator:
+    """Takes random steps as root, in the cluster and in the model."""
+
+    def __init__(self, team):
+        self.team, self.chance, self.model = team, team.story.random, Model()
+        self.client = team.connect("root", team.nodes[0])
+        self.people = {"root": team.root}
+
+    def write(self):
+        revision, state, operations = self.model.revision + 1, dict(self.model.states[self.model.revision]), []
+        for key in self.chance.sample(KEYS, self.chance.randint(1, 3)):
+            if key in state and self.chance.random() < 0.3:
+                del state[key]
+                operations.append({"request_delete_range": {"key": key.encode()}})
+            else:
+                state[key] = f"<{revision} {key}>"
+                operations.append({"request_put": {"key": key.encode(), "value": state[key].encode()}})
+        response = self.client.call("etcdserverpb.KV/Txn", etcd_kv.TxnRequest(success=operations), etcd_kv.TxnResponse)
+        expect(response.header.revision == revision)
+        self.model.states[revision] = state
+
+    def invite(self):
+        model, user, name = self.model, self.chance.choice(("ann", "bob")), self.chance.choice(NAMES)
+        names, with_history = model.grants.get(user, set()), self.chance.random() < 0.2
+        if with_history:
+            model.hidings = {hiding: until for hiding, until in model.hidings.items() if hiding[0] != user}
+        elif not any(selects(held, name) for held in names):
+            model.hidings[user, name] = model.revision
+        model.grants[user] = names | {name}
+        flags = [word for one in sorted(model.grants[user]) for word in ("-read", one)]
+        self.people[user] = self.team.invite(user, *flags, "-write", "scratch", *["-with-history"] * with_history)
+
+    def hide(self):
+        name = self.chance.choice(NAMES)
+        if self.team.root("hide", name)[0] != NOT_FOUND:
+            self.model.hidings["", name] = self.model.revision
+
+    def unhide(self):
+        hiding = self.chance.choice([*sorted(self.model.hidings), ("", "b")])
+        status = self.team.root("unhide", *filter(None, reversed(hiding)))[0]
+        expect(status == (OK if self.model.hidings.pop(hiding, None) else NOT_FOUND), hiding, status)
+
+    def wait_for_all_members(self):
+        """Watches and the dashboard ask only their own member."""
+        for node in self.team.nodes:
+            self.team.root.ok("auth", "status", "-addr", node.address)
+
+
+@test
+def every_reading_path_agrees_with_a_model(story):
+    team = Team(story, size=3, DEBUG_PAGES="on")
+    operator = Operator(team)
+    for _ in range(story.rounds(4)):
+        for step in operator.invite, *story.random.choices((operator.invite, operator.hide, operator.unhide), k=2):
+            for _ in range(story.random.randint(1, 3)):
+                operator.write()
+            step()
+        operator.wait_for_all_members()
+        for user, person in operator.people.items():
+            Reader(team, operator.model, user, person).check_all(story.random)
+
+
+if __name__ == "__main__":
+    main()
