@@ -2,6 +2,7 @@
 
 #include "backup/times.h"
 #include "base/timespan.h"
+#include "kv/kv.h"
 #include "os/clock.h"
 
 #include <ctype.h>
@@ -96,6 +97,12 @@ static const char *set_name(const char **name, const char *text) {
 
 static const char *set_user(struct cli_flags *flags, const char *text) {
     return set_name(&flags->user, text);
+}
+
+static const char *set_message(struct cli_flags *flags, const char *text) {
+    flags->message = bytes_of_text(text);
+    bool fits = flags->message.len > 0 && flags->message.len <= KV_MESSAGE_BYTES_MAX;
+    return fits ? NULL : "a text of 1 to 200 bytes";
 }
 
 static const char *set_output(struct cli_flags *flags, const char *text) {
@@ -485,6 +492,12 @@ static const struct {
     [CLI_FLAG_SINCE] = {{"since", "TIME", NULL,
                          "only from this time on: RFC 3339, or like 1h or \"10m ago\""},
                         .set = set_since},
+    [CLI_FLAG_AFTER] = {{"after", "REV", NULL,
+                         "only after this revision; exit with 6 if some are lost"},
+                        NUMBER(after_revision, "a revision")},
+    [CLI_FLAG_MESSAGE] = {{"m", "TEXT", NULL,
+                           "say why, in at most 200 bytes; `phalanx log` shows it"},
+                          .set = set_message},
     [CLI_FLAG_READ] = {{"read", "X", NULL, "may read this key or folder; can be repeated"},
                        .set = set_read},
     [CLI_FLAG_WRITE] = {{"write", "X", NULL,

@@ -2,6 +2,7 @@
 #ifndef PHALANX_CLI_FLAGS_H
 #define PHALANX_CLI_FLAGS_H
 
+#include "base/bytes.h"
 #include "base/check.h"
 #include "phalanx/output/encoding.h"
 
@@ -88,6 +89,8 @@ enum cli_flag {
     CLI_FLAG_BUNDLE,
     CLI_FLAG_EDIT,
     CLI_FLAG_SINCE,
+    CLI_FLAG_AFTER,
+    CLI_FLAG_MESSAGE,
     CLI_FLAG_READ,
     CLI_FLAG_WRITE,
     CLI_FLAG_RUN,
@@ -205,9 +208,11 @@ struct cli_flags {
     bool allows_plaintext;
     bool is_strict;
     bool ignores_notices;
-    const char *bundle;   /* a path; NULL: not given */
-    bool is_editing;      /* dashboard: the page may write keys */
-    uint64_t since_at_ms; /* since 1970; 0: not given */
+    const char *bundle;     /* a path; NULL: not given */
+    bool is_editing;        /* dashboard: the page may write keys */
+    uint64_t since_at_ms;   /* since 1970; 0: not given */
+    int64_t after_revision; /* when given */
+    struct bytes message;   /* empty: not given */
     struct cli_path_grant path_grants[CLI_PATH_GRANTS_MAX];
     size_t path_grant_count;
     bool wants_history;

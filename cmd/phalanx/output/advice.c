@@ -42,3 +42,10 @@ void cli_print_connection_flags(FILE *out, const struct cli_flags *flags) {
         cli_print_shell_word(out, bytes_of(kept[i].text, len));
     }
 }
+
+void cli_print_message_flag(FILE *out, const struct cli_flags *flags) {
+    if (flags->message.len == 0)
+        return;
+    (void)fputs(" -m", out);
+    cli_print_shell_word(out, flags->message);
+}

@@ -19,4 +19,7 @@ void cli_print_key_command(FILE *out, const char *command, struct bytes key);
 /* Prints the flags of this command line that choose the cluster and the user, but no password. */
 void cli_print_connection_flags(FILE *out, const struct cli_flags *flags);
 
+/* Prints the -m of this command line, if it has one. */
+void cli_print_message_flag(FILE *out, const struct cli_flags *flags);
+
 #endif
