@@ -65,6 +65,7 @@ static struct cli_caller *caller_new(const struct cli_flags *flags,
     caller->credentials = credentials;
     caller->owns_credentials = owns_credentials;
     caller->is_source = flags->addresses == flags->source;
+    caller->message = flags->message;
     caller->login = cli_login_of(flags);
     for (const char *address = flags->addresses;; address++) {
         size_t len = strcspn(address, ",");
@@ -109,6 +110,10 @@ struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
 
 void cli_caller_set_timeout(struct cli_caller *caller, uint64_t timeout_ms) {
     caller->timeout_ms = caller->probe_timeout_ms = timeout_ms;
+}
+
+void cli_caller_set_message(struct cli_caller *caller, struct bytes message) {
+    caller->message = message;
 }
 
 void cli_caller_hurry(struct cli_caller *caller) {

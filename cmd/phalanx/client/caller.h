@@ -19,6 +19,8 @@ struct cli_caller *cli_caller_new(const struct cli_flags *flags);
 struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
                                          const struct cli_flags *flags);
 void cli_caller_set_timeout(struct cli_caller *caller, uint64_t timeout_ms);
+/* The message of all later writes of keys, in place of -m. It is borrowed; empty: none. */
+void cli_caller_set_message(struct cli_caller *caller, struct bytes message);
 /* Gives all requests the timeout of probes. */
 void cli_caller_hurry(struct cli_caller *caller);
 /* For commands that keep running; before their first request. A lasting refusal is then logged only

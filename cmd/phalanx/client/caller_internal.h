@@ -13,7 +13,8 @@ struct cli_caller {
     enum rpc_client_use use;
     struct rpc_credentials *credentials; /* NULL: plaintext */
     bool owns_credentials;
-    bool is_source; /* of an import: messages name its own flags */
+    bool is_source;       /* of an import: messages name its own flags */
+    struct bytes message; /* of its writes of keys */
     struct cli_login login;
     struct cli_pool *pool;
     size_t count;
