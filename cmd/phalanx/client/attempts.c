@@ -176,6 +176,22 @@ static enum cli_exit conclude(const struct pursuit *p, const char *command,
 
 /* ---- Requests ------------------------------------------------------------------------------ */
 
+/* The request as it is sent: a write of keys gets the caller's message. */
+static struct kv_request with_message(const struct pursuit *p) {
+    struct kv_request request = *p->request;
+    bool changes_keys =
+        p->txn != NULL || request.operation == KV_PUT || request.operation == KV_DELETE;
+    if (p->retry.is_write && changes_keys)
+        request.sender.message = p->caller->message;
+    return request;
+}
+
+/* etcd and older servers know nothing of messages, and say only that they lack the method. */
+static void explain_message(const struct kv_request *request, struct rpc_outcome *outcome) {
+    if (request->sender.message.len > 0 && outcome->code == RPC_UNIMPLEMENTED)
+        (void)snprintf(outcome->detail, sizeof outcome->detail, KV_MESSAGE_VERSION_TEXT);
+}
+
 struct kv_attempt {
     const struct kv_request *request;
     struct kv_response *response;
@@ -185,6 +201,7 @@ static void attempt_kv(void *context, struct rpc_client *client, uint64_t timeou
                        struct rpc_outcome *ret_outcome) {
     struct kv_attempt *attempt = context;
     rpc_client_kv(client, attempt->request, timeout_ms, attempt->response, ret_outcome);
+    explain_message(attempt->request, ret_outcome);
 }
 
 enum cli_exit cli_caller_kv(struct cli_caller *caller, const char *command,
@@ -198,7 +215,8 @@ enum cli_exit cli_caller_kv(struct cli_caller *caller, const char *command,
         .retry = {.is_write = kv_request_is_write(request),
                   .has_request_id = request->has_request_id},
     };
-    struct kv_attempt attempt = {request, ret_response};
+    const struct kv_request sent = with_message(&p);
+    struct kv_attempt attempt = {&sent, ret_response};
     pursue(&p, true, attempt_kv, &attempt);
     char more[96] = "";
     if (p.retry.has_request_id && p.retry.is_open && cli_remedy_of(&p.outcome) != CLI_FINAL)
@@ -229,6 +247,7 @@ static void attempt_etcd(void *context, struct rpc_client *client, uint64_t time
     struct etcd_attempt *attempt = context;
     rpc_client_etcd(client, attempt->request, attempt->txn, timeout_ms, attempt->response,
                     ret_outcome);
+    explain_message(attempt->request, ret_outcome);
     if (is_done_already(attempt, ret_outcome))
         ret_outcome->code = RPC_OK;
 }
@@ -268,7 +287,8 @@ enum cli_exit cli_caller_etcd(struct cli_caller *caller, const char *command,
         .txn = txn,
         .retry = {.is_write = is_write, .has_request_id = may_repeat},
     };
-    struct etcd_attempt attempt = {request, txn, ret_response, &p.retry};
+    const struct kv_request sent = with_message(&p);
+    struct etcd_attempt attempt = {&sent, txn, ret_response, &p.retry};
     ret_response->cluster_id = 0; /* a request that was done already has no response */
     pursue(&p, true, attempt_etcd, &attempt);
     tell_hidden_from_compacted(&p);
