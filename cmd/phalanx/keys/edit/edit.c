@@ -253,6 +253,7 @@ static enum cli_exit cancel(const struct edit *e) {
                 "value: ",
                 stderr);
     cli_print_key_command(stderr, "put", e->save.key);
+    cli_print_message_flag(stderr, e->flags);
     print_rest(e, " ''");
     return CLI_EXIT_ERROR;
 }
