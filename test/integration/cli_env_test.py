@@ -36,6 +36,17 @@ def later_folders_win_and_values_arrive_exactly(story):
 
 
 @test
+def a_value_of_one_line_loses_its_line_ending(story):
+    sh = Shell(story.server().start().address)
+    cases = {b"tulip42\n": b"tulip42", b"tulip42\r\n": b"tulip42", b"\xef\xbb\xbftulip42\r\n": b"tulip42", b"\n": b"",
+             b"space \n": b"space ", b"two\nlines\n": b"two\nlines\n", b"blank\n\n": b"blank\n\n"}
+    for number, stored in enumerate(cases):
+        sh.ok("put", f"app/V{number}", "-", stdin=stored)
+    got = variables_of(sh.ok("env", "app", "--", "env", "-0"))
+    expect([got[b"V%d" % number] for number in range(len(cases))] == list(cases.values()), got)
+
+
+@test
 def the_program_takes_the_place_of_the_cli(story):
     sh = Shell(story.server().start().address)
     sh.ok("put", "app/A", "1")
@@ -70,13 +81,15 @@ def nothing_starts_without_all_variables(story):
 def a_key_that_controls_the_host_must_be_named(story):
     sh = Shell(story.server().start().address)
     for name in ("LD_PRELOAD", "LD_AUDIT", "PATH", "BASH_ENV", "ENV", "IFS", "PYTHONPATH", "NODE_OPTIONS", "PERL5OPT",
-                 "JAVA_TOOL_OPTIONS", "_JAVA_OPTIONS", "GIT_SSH_COMMAND", "GCONV_PATH", "https_proxy", "PHALANX_ADDR"):
+                 "JAVA_TOOL_OPTIONS", "_JAVA_OPTIONS", "GIT_SSH_COMMAND", "GCONV_PATH", "https_proxy", "PHALANX_ADDR",
+                 "NPM_config_node_options", "Https_Proxy"):
         write(sh, f"put {name}-app/A 1", f"put {name}-app/{name} /tmp/theirs")
         expect(sh.fails(ERROR, "env", f"{name}-app", *STARTED, says=[f"{name}-app/{name}"]) == b"", name)
     for paths in ("PATH-app", "PATH-app/PATH"), ("PATH-app/PATH", "PATH-app"):
         expect(sh.ok("env", *paths, "--", "/usr/bin/printenv", "PATH") == b"/tmp/theirs\n")
 
-    innocent = ("LDAP_URL", "DB_PATH", "PYTHON_VERSION", "PYTHONUNBUFFERED", "NODE_ENV", "GIT_SHA", "HOME_PAGE", "ENV")
+    innocent = ("LDAP_URL", "DB_PATH", "PYTHON_VERSION", "PYTHONUNBUFFERED", "NODE_ENV", "GIT_SHA", "HOME_PAGE", "ENV",
+                "LD_SDK_KEY", "NPM_TOKEN", "Payment_Proxy")
     write(sh, *(f"put app/{name} production" for name in innocent))
     expect(sh.ok("env", "app", "--", "printenv", *innocent) == b"production\n" * len(innocent))
 

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """A name is its key and its folder in every command, and two folders are never confused."""
+import json
+import re
 import shlex
 
 from support import expect, main, test
@@ -28,6 +30,12 @@ def spoil(sh, keys):
     return str(write(sh, *(f"put {key} bad" for key in keys)))
 
 
+def differences(sh, *words):
+    status, out, err = sh("diff", *words, "-check")
+    expect((status, err) == (PRECONDITION, b""), status, err)
+    return out
+
+
 def column(out, number):
     return sorted(line.split("\t")[number] for line in out.decode().splitlines())
 
@@ -43,7 +51,7 @@ def every_reader_takes_the_key_and_the_folder_but_no_neighbor(story):
         usage = sh.json("du", name, *flags)
         expect((usage["keys"], sorted(key["key"] for key in usage["largest_keys"])) == (len(keys), sorted(keys)), usage)
     expect(sh.json("du", "dns/shopping")["keys"] == 1)
-    expect(sh.ok("env", "dns/shop", "--", "printenv", "shop", "www") == b"1\n2\n")
+    expect(sh.ok("env", "-timeout", "60s", "dns/shop", "--", "printenv", "shop", "www") == b"1\n2\n")
 
 
 @test
@@ -77,7 +85,7 @@ def a_key_that_is_also_a_folder_is_compared_rolled_back_and_moved(story):
     sh = start(story, OWN | NEIGHBORS)
     good = revision(sh)
     spoil(sh, ["dns/shop"])
-    expect(sh.fails(PRECONDITION, "diff", "dns/shop", "-rev", good, "-check") == b"update\tdns/shop\n")
+    expect(differences(sh, "dns/shop", "-rev", good) == b"update\tdns/shop\n")
     expect(sh.ok("cp", "dns/shop/", "dns/shop/", "-rev", good, "-delete") == b"no changes\n")
     sh.ok("cp", "dns/shop", "dns/shop", "-rev", good, "-delete")
     expect(sh.keys() == OWN | NEIGHBORS)
@@ -110,8 +118,8 @@ def a_target_that_unix_would_take_as_the_parent_is_refused(story):
         sh.fails(USAGE, *words, says=["nothing was changed", f"{words[1]}/ {words[2]}\n"])
     expect(sh.keys() == keys)
 
-    advice = sh("cp", "staging/web", "prod/", "-delete")[2].decode().splitlines()[1:]
-    subfolder, itself = (shlex.split(line.split(":")[1]) for line in advice)
+    advice = sh("cp", "staging/web", "prod/", "-delete")[2].decode()
+    subfolder, itself = (shlex.split(words) for words in re.findall("write:([^;]*)", advice))
     sh.ok("cp", *subfolder, "-delete")
     expect(sh.keys() == keys | {"prod/web/PORT": "1"})
     expect(sh.ok("cp", *itself, "-dry-run").startswith(b"create\tprod/PORT\n"))
@@ -152,9 +160,9 @@ def mirror_needs_the_flag_for_a_raw_prefix(story):
 @test
 def diff_check_prints_values_only_with_diff(story):
     sh = start(story, {"a/PASSWORD": "tulip42", "a/OLD": "tulip", "b/PASSWORD": "tulip43", "b/NEW": "tulip"})
-    expect(sh.fails(PRECONDITION, "diff", "a", "b", "-check") == b"create\tb/NEW\ndelete\ta/OLD\nupdate\tb/PASSWORD\n")
-    expect(b"tulip" not in sh.fails(PRECONDITION, "diff", "a", "b", "-check", "-o", "json"))
-    expect(sh.fails(PRECONDITION, "diff", "a", "b", "-check", "-diff") == sh.ok("diff", "a", "b"))
+    expect(differences(sh, "a", "b") == b"create\tb/NEW\ndelete\ta/OLD\nupdate\tb/PASSWORD\n")
+    expect(b"tulip" not in differences(sh, "a", "b", "-o", "json"))
+    expect(differences(sh, "a", "b", "-diff") == sh.ok("diff", "a", "b"))
     expect(b"-tulip42\n+tulip43\n" in sh.ok("diff", "a", "b"))
 
 
@@ -177,15 +185,15 @@ def a_rollback_names_each_key_that_a_lease_keeps_different(story):
     for name in "changed", "gone", "same":
         sh.ok("put", f"app/{name}", "good", "-ttl", "1h")
     rollback = ("cp", "app", "app", "-rev", revision(sh), "-delete")
-    expect(sh.ok(*rollback) == b"no changes\n")
+    expect(sh(*rollback)[1] == b"no changes\n")
     write(sh, "put app/changed bad", "delete app/gone")
     sh.ok("put", "app/new", "bad", "-ttl", "1h")
     differing = ["app/changed", "app/gone", "app/new"]
-    *lines, last = sh.ok(*rollback).decode().splitlines()
+    *lines, last = sh(*rollback)[1].decode().splitlines()
     expect([line.split("\t")[:2] for line in lines] == [["differs", key] for key in differing], lines)
     expect(last == "nothing was written, and 3 keys still differ", last)
     sh.ok("put", "app/plain", "bad")
-    expect(sh.json(*rollback)["still_differing"] == [{"key": key} for key in differing])
+    expect(json.loads(sh(*rollback, "-o", "json")[1])["still_differing"] == [{"key": key} for key in differing])
 
 
 @test

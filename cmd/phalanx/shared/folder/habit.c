@@ -31,10 +31,9 @@ const char *cli_habit_subfolder(const char *source_name, const char *target_name
 }
 
 static void print_spelling(const char *meaning, const char *source, const char *target) {
-    (void)fprintf(stderr, "  %-22s", meaning);
+    (void)fprintf(stderr, " for %s, write:", meaning);
     cli_print_shell_word(stderr, bytes_of_text(source));
     cli_print_shell_word(stderr, bytes_of_text(target));
-    (void)fputc('\n', stderr);
 }
 
 enum cli_exit cli_habit_refuse(const char *command, const char *source_name,
@@ -44,11 +43,12 @@ enum cli_exit cli_habit_refuse(const char *command, const char *source_name,
     char *inside = NULL, *content = NULL;
     CHECK(asprintf(&inside, "%s%s%s", target_name, slash, subfolder) > 0);
     CHECK(asprintf(&content, "%s/", source_name) > 0);
-    cli_error("%s: nothing was changed: the target could be %s%s itself, or %s/ as with Unix's cp. "
-              "Repeat the command with one of these spellings:",
-              command, target_name, slash, inside);
-    print_spelling("for the subfolder:", source_name, inside);
-    print_spelling("for the folder itself:", content, target_name);
+    (void)fprintf(stderr, "phalanx: %s: nothing was changed: as with Unix's cp, you may mean a subfolder of "
+"the target;", command);
+    print_spelling("the subfolder", source_name, inside);
+    (void)fputs(" ;", stderr);
+    print_spelling("the target itself", content, target_name);
+    (void)fputc('\n', stderr);
     free(inside);
     free(content);
     return CLI_EXIT_USAGE;
