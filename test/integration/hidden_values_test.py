@@ -87,7 +87,7 @@ def hide_is_audited_listed_and_lifted_and_outlasts_a_restart(story):
     root.fails(NOT_FOUND, "hide", "shop/p", says=["nothing was hidden"])
     root.fails(USAGE, "hide", "")
     for words in ("hide", "shop/pw"), ("hide",):
-        ann.fails(ERROR, *words, says=["permission"])
+        ann.fails(ERROR, *words, says=["role root"])
     for _ in range(2):
         expect(root.json("hide", "shop/pw") == root.json("hide") == {"key": "shop/pw", "user": "", "revision": 5})
     node.wait_for_log("action=HideHistory result=ok by=root")
@@ -152,6 +152,7 @@ def a_large_revision_is_streamed_without_its_hidden_values(story):
 
 # ---- A model of who may see which version
 
+GUESTS = "ann", "bob"
 KEYS = "a", "a/x", "a/y", "a-eu/x", "b/x", "b/c/y"
 NAMES = "a", "a/", "a/x", "a-eu", "b", "b/c"
 SPANS = [(key, "") for key in KEYS] + [(folder + "/", folder + "0") for folder in ("a", "b", "b/c")]
@@ -275,7 +276,6 @@ class Reader:
         self.expect_only_visible(on_page)
 
     def check_gateway(self, key, revision):
-        self.team.root.ok("user", "password", self.user, stdin=b"pw\n")
         token = self.team.root.ok("login", self.user, stdin=b"pw\n").decode().strip()
         gateway = Json(self.team.story, self.node, tls_context(*self.team.issue_files(self.user)))
         _, body = gateway.post("/v3/kv/range", {"key": base64.b64encode(key.encode()).decode(), "revision": revision},
@@ -300,8 +300,9 @@ class Reader:
                 self.check_ranges(span, revision)
                 self.check_watches(span, revision)
         self.check_lists()
-        for check in self.check_commands, self.check_gateway:
-            check(chance.choice(self.keys), chance.randint(1, self.model.revision))
+        self.check_commands(chance.choice(self.keys), chance.randint(1, self.model.revision))
+        if self.user in GUESTS:
+            self.check_gateway(chance.choice(self.keys), chance.randint(1, self.model.revision))
 
 
 class Operator:
@@ -311,6 +312,8 @@ class Operator:
         self.team, self.chance, self.model = team, team.story.random, Model()
         self.client = team.connect("root", team.nodes[0])
         self.people = {"root": team.root}
+        for user in GUESTS:  # the gateway needs a password
+            team.root.ok("user", "add", f"{user}:pw")
 
     def write(self):
         revision, state, operations = self.model.revision + 1, dict(self.model.states[self.model.revision]), []
@@ -326,7 +329,7 @@ class Operator:
         self.model.states[revision] = state
 
     def invite(self):
-        model, user, name = self.model, self.chance.choice(("ann", "bob")), self.chance.choice(NAMES)
+        model, user, name = self.model, self.chance.choice(GUESTS), self.chance.choice(NAMES)
         names, with_history = model.grants.get(user, set()), self.chance.random() < 0.2
         if with_history:
             model.hidings = {hiding: until for hiding, until in model.hidings.items() if hiding[0] != user}

@@ -42,6 +42,7 @@ static void attempt_report(void *report, struct rpc_client *client, uint64_t tim
 static enum cli_exit add_name_on_fly(struct list *list, struct cli_caller *caller) {
     static struct node_report report; /* large */
     static char name[ADDRESS_BYTES_MAX];
+    CHECK(list->count > 0);
     if (strncmp(list->all[0], FLY_NETWORK, strlen(FLY_NETWORK)) != 0)
         return CLI_EXIT_OK;
     enum cli_exit end = cli_caller_read(caller, "invite", true, attempt_report, &report);
