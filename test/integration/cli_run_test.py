@@ -57,6 +57,17 @@ def only_other_values_restart_it_and_quick_changes_restart_it_once(story):
 
 
 @test
+def wait_follows_a_host_that_runs_a_single_key(story):
+    hosts = Hosts(story)
+    hosts.run("a", folders=("shop/prod/COLOR",))
+    hosts.wait_for("loaded")
+    expect(hosts.deliver("red")[0] == ERROR)
+    hosts.put("green", "shop/staging")
+    hosts.sh.ok("cp", "shop/staging/COLOR", "shop/prod/COLOR", "-wait", "3m")
+    expect(hosts.starts("green") == ["a"])
+
+
+@test
 def a_check_that_never_passes_rejects_the_change_and_shows_its_error(story):
     hosts = Hosts(story)
     hosts.run("a", "-check", '[ $COLOR != gray ] || { echo "no $COLOR" >&2; false; }', "-exec-timeout", "5s")

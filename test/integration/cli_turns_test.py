@@ -163,11 +163,9 @@ def a_host_dies_on_its_turn_and_a_new_one_starts_beside_a_rejected_change(story)
     hosts.wait_for("rejected")
     expect(len(hosts.starts("red")) == 1, hosts.journal())
 
-    story.say("a fresh invitation does not show the good values, so its hosts wait for a correction")
+    story.say("a fresh invitation does not show the good values, so its host waits for a correction")
     guest = team.invite("guest", "-run", "shop/prod").variables
     hosts.run("guest", **guest).wait_for("hidden from this user")
-    hosts.launch("files", "mirror", "shop/prod", "etc", "-report", "-hostname", "files", **guest)
-    hosts.wait_for("loaded", "files")
     expect("guest" not in (words[1] for words in hosts.journal()))
     hosts.put("yellow")
     hosts.wait_for_start("yellow", count=4)
@@ -258,6 +256,23 @@ def a_failed_check_or_reload_stops_at_the_first_mirror(story):
     hosts.wait_for("reload_failed", "web-1")
     (story.directory / "broken-web-1").unlink()
     hosts.wait_for("loaded")
+
+
+@test
+def a_mirror_under_a_fresh_invitation_waits_beside_a_rejected_change(story):
+    team = Team(story)
+    hosts = Hosts(story, team.root, team.invite("web", "-run", "shop/prod").variables)
+    start_mirrors(hosts, "old")
+    hosts.wait_for("loaded")
+    expect(hosts.deliver("red")[0] == ERROR)
+    write(team.root, "put shop/prod/GONE 1")
+    write(team.root, "delete shop/prod/GONE")
+    hosts.variables = team.invite("guest", "-run", "shop/prod").variables
+    start_mirrors(hosts, "new")
+    hosts["new"].wait_for("hidden from this user")
+    hosts.wait_for("rejected")
+    expect(files_in(story.directory / "new") == {})
+    expect(hosts.deliver("green")[0] == OK and files_in(story.directory / "new") == {"COLOR": "green"})
 
 
 @test
