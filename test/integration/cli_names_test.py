@@ -51,6 +51,8 @@ def every_reader_takes_the_key_and_the_folder_but_no_neighbor(story):
         usage = sh.json("du", name, *flags)
         expect((usage["keys"], sorted(key["key"] for key in usage["largest_keys"])) == (len(keys), sorted(keys)), usage)
     expect(sh.json("du", "dns/shopping")["keys"] == 1)
+    page = sh.json("log", "dns/shop-", "-prefix", "-limit", "1"), sh.json("log", "dns/shop", "-prefix", "-limit", "3")
+    expect([(len(each["changes"]), each["more"]) for each in page] == [(1, False), (3, True)], page)
     expect(sh.ok("env", "-timeout", "60s", "dns/shop", "--", "printenv", "shop", "www") == b"1\n2\n")
 
 

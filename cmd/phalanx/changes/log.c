@@ -1,5 +1,6 @@
 /* log: lists who changed which keys, the newest change first. It holds one page at a time. */
 #include "base/date.h"
+#include "base/key_name.h"
 #include "kv/inspect.h"
 #include "phalanx/client/messages.h"
 #include "phalanx/commands.h"
@@ -19,6 +20,7 @@
 
 struct log {
     const struct cli_flags *flags;
+    struct bytes name; /* the argument */
     struct kv_inspection inspection;
     struct kv_inspected page;
     struct json json;
@@ -72,6 +74,13 @@ static bool print_text(const struct log *l, const struct kv_listed_change *chang
 static enum cli_exit print_page(struct log *l) {
     for (size_t i = 0; i < l->page.change_count; i++) {
         const struct kv_listed_change *change = &l->page.changes[i];
+        if (!has_prefix(change->key, l->name))
+            continue;
+        if (l->limit > 0 && l->count == l->limit) { /* a page for -prefix can be longer */
+            l->page.has_more = true;
+            l->page.next.revision = change->revision;
+            break;
+        }
         if (l->flags->is_json)
             print_json(l, change);
         else if (!print_text(l, change))
@@ -95,14 +104,15 @@ static void advise_next_page(const struct log *l) {
     size_t len = 0;
     FILE *out = open_memstream(&command, &len);
     CHECK(out != NULL);
-    if (l->inspection.prefix.len > 0)
-        cli_print_key_command(out, "log", l->inspection.prefix);
+    if (l->name.len > 0)
+        cli_print_key_command(out, "log", l->name);
     else
         (void)fputs("phalanx log", out);
     (void)fprintf(out, " -rev %" PRId64 " -limit %" PRIu64, l->page.next.revision,
                   l->limit + (is_within ? l->last_revision_count : 0));
     if (flags->since_at_ms != 0)
         (void)fprintf(out, " -since %s", date_print_ms(time, flags->since_at_ms));
+    (void)fputs(flags->is_prefix ? " -prefix" : "", out);
     (void)fputs(flags->wants_diff ? " -diff" : "", out);
     cli_print_connection_flags(out, flags);
     CHECK(fclose(out) == 0);
@@ -118,7 +128,7 @@ static bool is_cut_by_compaction(const struct log *l) {
 
 static enum cli_exit conclude(const struct log *l) {
     const struct cli_flags *flags = l->flags;
-    bool is_unknown = l->count == 0 && l->inspection.prefix.len > 0 && flags->since_at_ms == 0 &&
+    bool is_unknown = l->count == 0 && l->name.len > 0 && flags->since_at_ms == 0 &&
                       flags->revision == 0 && !is_cut_by_compaction(l);
     if (is_unknown) {
         cli_error("log: no key or folder that you may read has ever had this name");
@@ -162,7 +172,10 @@ static enum cli_exit find_since(struct log *l, struct cli_caller *caller) {
 
 static enum cli_exit read_page(struct log *l, struct cli_caller *caller) {
     size_t size = l->count == 0 ? SCREEN_CHANGES : KV_INSPECTION_CHANGES_MAX;
-    l->inspection.limit = l->limit > 0 ? least(l->limit - l->count, size) : size;
+    if (l->flags->is_prefix)
+        l->inspection.limit = KV_INSPECTION_CHANGES_MAX;
+    else
+        l->inspection.limit = l->limit > 0 ? least(l->limit - l->count, size) : size;
     enum cli_exit end = cli_inspect_page(caller, "log", l->flags, &l->inspection, &l->page);
     l->inspection.start = l->page.next;
     return end;
@@ -195,14 +208,23 @@ static uint64_t limit_of(const struct cli_flags *flags) {
     return is_for_screen ? SCREEN_CHANGES : 0;
 }
 
+/* The server selects by name. So -prefix filters the changes of the enclosing folder. */
+static struct bytes enclosing_folder(struct bytes prefix) {
+    while (!key_name_is_folder(prefix))
+        prefix.len--;
+    return prefix;
+}
+
 enum cli_exit cli_run_log(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     struct cli_argument path = {0};
     enum cli_exit end = CLI_EXIT_USAGE;
     if (cli_inspect_read_prefix(invocation, "X", &path)) {
         struct log l = {.flags = flags,
+                        .name = path.bytes,
                         .inspection = {.kind = KV_INSPECT_CHANGES,
-                                       .prefix = path.bytes,
+                                       .prefix = flags->is_prefix ? enclosing_folder(path.bytes)
+                                                                  : path.bytes,
                                        .start.revision = flags->revision,
                                        .wants_values = flags->wants_diff},
                         .limit = limit_of(flags)};
