@@ -30,6 +30,15 @@ struct log {
     uint64_t last_revision_count; /* how many of them belong to `last_revision` */
 };
 
+static bool has_after(const struct cli_flags *flags) {
+    return flags->given & CLI_FLAG_BIT(CLI_FLAG_AFTER);
+}
+
+/* Whether the flags say where the list ends. */
+static bool has_end(const struct cli_flags *flags) {
+    return flags->since_at_ms != 0 || has_after(flags);
+}
+
 /* ---- Changes --------------------------------------------------------------------------------- */
 
 static struct cli_diff_side before_of(const struct kv_listed_change *change) {
@@ -64,7 +73,7 @@ static bool print_text(const struct log *l, const struct kv_listed_change *chang
     cli_print_escaped(stdout, bytes_of_text(cli_origin_client(&change->origin, client)));
     printf("\t%s\t", kv_change_kind_text(change->kind));
     cli_print_line_bytes(stdout, change->key, l->flags->encoding);
-    putchar('\n');
+    cli_origin_end_line(&change->origin);
     if (change->is_hidden)
         puts("(the values are " CLI_HIDDEN_TEXT ")");
     return !l->inspection.wants_values || change->is_hidden ||
@@ -74,9 +83,9 @@ static bool print_text(const struct log *l, const struct kv_listed_change *chang
 static enum cli_exit print_page(struct log *l) {
     for (size_t i = 0; i < l->page.change_count; i++) {
         const struct kv_listed_change *change = &l->page.changes[i];
-        if (!has_prefix(change->key, l->name))
+        if (!has_prefix(change->key, l->name) || !cli_origin_is_by(&change->origin, l->flags->by))
             continue;
-        if (l->limit > 0 && l->count == l->limit) { /* a page for -prefix can be longer */
+        if (l->limit > 0 && l->count == l->limit) { /* a filtered page can be longer */
             l->page.has_more = true;
             l->page.next.revision = change->revision;
             break;
@@ -113,6 +122,12 @@ static void advise_next_page(const struct log *l) {
     if (flags->since_at_ms != 0)
         (void)fprintf(out, " -since %s", date_print_ms(time, flags->since_at_ms));
     (void)fputs(flags->is_prefix ? " -prefix" : "", out);
+    if (has_after(flags))
+        (void)fprintf(out, " -after %" PRId64, flags->after_revision);
+    if (flags->by != NULL) {
+        (void)fputs(" -by", out);
+        cli_print_shell_word(out, bytes_of_text(flags->by));
+    }
     (void)fputs(flags->wants_diff ? " -diff" : "", out);
     cli_print_connection_flags(out, flags);
     CHECK(fclose(out) == 0);
@@ -126,24 +141,44 @@ static bool is_cut_by_compaction(const struct log *l) {
            l->page.compacted_revision > l->inspection.after_revision;
 }
 
+/* A job that archives the changes with -after must notice when it has missed some. */
+static bool report_gap(const struct log *l) {
+    int64_t after = l->inspection.after_revision;
+    if (is_cut_by_compaction(l))
+        cli_error("log: the changes of the revisions %" PRId64 " to %" PRId64
+                  " are missing, because they were compacted. " CLI_HISTORY_ADVICE,
+                  after > 0 ? after + 1 : 2, l->page.compacted_revision);
+    else if (after > l->page.revision)
+        cli_error("log: the store is only at revision %" PRId64 ", so revision %" PRId64
+                  " belongs to another cluster, or was lost in a restore",
+                  l->page.revision, after);
+    else
+        return false;
+    return true;
+}
+
 static enum cli_exit conclude(const struct log *l) {
     const struct cli_flags *flags = l->flags;
-    bool is_unknown = l->count == 0 && l->name.len > 0 && flags->since_at_ms == 0 &&
+    bool is_unknown = l->count == 0 && l->name.len > 0 && !has_end(flags) && flags->by == NULL &&
                       flags->revision == 0 && !is_cut_by_compaction(l);
     if (is_unknown) {
         cli_error("log: no key or folder that you may read has ever had this name");
         return CLI_EXIT_NOT_FOUND;
     }
+    if (has_after(flags) && report_gap(l))
+        return CLI_EXIT_PRECONDITION;
     if (is_cut_by_compaction(l) && !flags->is_json)
-        cli_error("log: the history ends here: the changes up to revision %" PRId64
-                  " were compacted; `phalanx history KEY` also searches the backup",
-                  l->page.compacted_revision);
+        cli_error(
+            "log: the history ends here: the changes up to revision %" PRId64
+            " were compacted; `phalanx history KEY` also searches the backup. " CLI_HISTORY_ADVICE,
+            l->page.compacted_revision);
     else if (cli_shows_hints(flags) && l->page.has_more)
         advise_next_page(l);
-    else if (cli_shows_hints(flags) && flags->since_at_ms == 0)
+    else if (cli_shows_hints(flags) && !has_end(flags))
         cli_error("log: the history ends here, and is complete");
     else if (cli_shows_hints(flags) && l->count == 0)
-        cli_error("log: nothing has changed since then");
+        cli_error(flags->by != NULL ? "log: that client has changed nothing since then"
+                                    : "log: nothing has changed since then");
     return CLI_EXIT_OK;
 }
 
@@ -164,7 +199,7 @@ static enum cli_exit find_since(struct log *l, struct cli_caller *caller) {
                                        .is_stale = l->flags->is_stale};
     struct kv_response response;
     enum cli_exit end = cli_caller_kv(caller, "log", &request, &response);
-    if (end == CLI_EXIT_OK &&
+    if (end == CLI_EXIT_OK && response.moment.revision > l->inspection.after_revision &&
         (response.moment.kind == KV_MOMENT_FOUND || response.moment.kind == KV_MOMENT_AMBIGUOUS))
         l->inspection.after_revision = response.moment.revision;
     return end;
@@ -172,7 +207,7 @@ static enum cli_exit find_since(struct log *l, struct cli_caller *caller) {
 
 static enum cli_exit read_page(struct log *l, struct cli_caller *caller) {
     size_t size = l->count == 0 ? SCREEN_CHANGES : KV_INSPECTION_CHANGES_MAX;
-    if (l->flags->is_prefix)
+    if (l->flags->is_prefix || l->flags->by != NULL)
         l->inspection.limit = KV_INSPECTION_CHANGES_MAX;
     else
         l->inspection.limit = l->limit > 0 ? least(l->limit - l->count, size) : size;
@@ -204,7 +239,7 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
 static uint64_t limit_of(const struct cli_flags *flags) {
     if (flags->given & CLI_FLAG_BIT(CLI_FLAG_LIMIT))
         return (uint64_t)flags->limit;
-    bool is_for_screen = !flags->is_json && flags->since_at_ms == 0 && isatty(STDOUT_FILENO);
+    bool is_for_screen = !flags->is_json && !has_end(flags) && isatty(STDOUT_FILENO);
     return is_for_screen ? SCREEN_CHANGES : 0;
 }
 
@@ -226,6 +261,7 @@ enum cli_exit cli_run_log(const struct cli_invocation *invocation) {
                                        .prefix = flags->is_prefix ? enclosing_folder(path.bytes)
                                                                   : path.bytes,
                                        .start.revision = flags->revision,
+                                       .after_revision = flags->after_revision,
                                        .wants_values = flags->wants_diff},
                         .limit = limit_of(flags)};
         end = cli_caller_run(flags, run, &l);
