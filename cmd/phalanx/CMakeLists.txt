@@ -3,7 +3,7 @@ phalanx_program(phalanx cli
     keys keys/* changes config config/* coordination monitoring monitoring/* maintenance backup migration
     membership security setup
   PRIVATE crypto json-c sodium z
-  ROOMS about backup debug findings health rpc pki gossip recovery etcd_data store kv raft ground)
+  ROOMS about backup debug mirrors findings health rpc pki gossip recovery etcd_data store kv raft ground)
 
 # The loader searches the libraries in link order, and reaches gRPC's C++ runtime only after some
 # forty others. Naming it directly shortens the start of every command.

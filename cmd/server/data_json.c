@@ -191,6 +191,7 @@ static void put_changes(struct json *j, const struct kv_inspected *inspected) {
     for (size_t i = 0; i < inspected->change_count; i++)
         put_change(j, &inspected->changes[i]);
     json_close(j, ']');
+    json_u64(j, "rest_count", inspected->rest_count);
     json_i64(j, "compacted_revision", inspected->compacted_revision);
     json_hex_bytes(j, "next_hex", bytes_of(next, inspected->has_more ? sizeof next : 0));
 }
@@ -248,7 +249,7 @@ void data_json_print(enum kv_inspection_kind kind, const struct kv_inspected *in
     text_put(w, "\n");
 }
 
-void data_json_print_values(const struct kv_response *response, struct text_writer *w) {
+void data_json_print_values(const struct kv_response *response, const char *const *lags, struct text_writer *w) {
     struct json j = {.w = w};
     size_t count = 0;
     json_open(&j, NULL, '{');
@@ -261,6 +262,8 @@ void data_json_print_values(const struct kv_response *response, struct text_writ
         json_bytes(&j, "value", bytes_of(item->value.data, len));
         json_bool(&j, "value_is_cut", len < item->value.len);
         json_bool(&j, "has_lease", item->lease != 0);
+        if (lags != NULL && lags[count] != NULL)
+            json_text(&j, "lag", lags[count]);
         json_close(&j, '}');
         bytes += item->key.len + len;
     }

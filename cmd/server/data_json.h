@@ -15,8 +15,9 @@ MUST_USE bool data_json_read_place(struct bytes start, struct kv_history_place *
 void data_json_print(enum kv_inspection_kind kind, const struct kv_inspected *inspected,
                      struct text_writer *w);
 
-/* Prints the keys and values that a scan has returned. */
-void data_json_print_values(const struct kv_response *response, struct text_writer *w);
+/* Prints the keys and values that a scan has returned. `lags` is NULL, or has a text or NULL for
+ * each key. */
+void data_json_print_values(const struct kv_response *response, const char *const *lags, struct text_writer *w);
 
 /* Prints the first of the inspected versions, with more of its value than a list has. */
 void data_json_print_version(const struct kv_inspected *inspected, struct text_writer *w);

@@ -1,9 +1,11 @@
 /* The dashboard reads keys as a client does: it posts stale reads to the event queue. Once
  * authentication is enabled, they are those of the user whose name and password the browser
  * sends. */
+#include "mirrors/mirrors.h"
 #include "server/data_json.h"
 #include "server/internal.h"
 #include "server/key_search.h"
+#include "server/mirror_view.h"
 
 #include <semaphore.h>
 #include <stdlib.h>
@@ -241,13 +243,16 @@ static bool read_query(const struct debug_query *query, struct kv_inspection *in
     if (inspection->kind != KV_INSPECT_CHANGES)
         return true;
     inspection->limit = CHANGES_MAX;
-    inspection->wants_values = true;
-    return data_json_read_place(query->start, &inspection->start);
+    inspection->wants_values = inspection->counts_rest = true;
+    if (query->before <= 1)
+        return data_json_read_place(query->start, &inspection->start);
+    inspection->start.revision = query->before - 1;
+    return true;
 }
 
 static void take_values(void *context, const struct kv_response *response) {
     struct view *view = context;
-    data_json_print_values(response, view->w);
+    data_json_print_values(response, NULL, view->w);
 }
 
 static void take_version(void *context, const struct kv_response *response) {
@@ -269,7 +274,7 @@ static void take_tree(void *context, const struct kv_response *response) {
 static bool make_request(const struct debug_query *query, struct view *view,
                          struct question *question) {
     bool is_glance = strcmp(query->view, "glance") == 0;
-    if (is_glance || strcmp(query->view, "values") == 0) {
+    if (is_glance || strcmp(query->view, "values") == 0 || strcmp(query->view, "mirrors") == 0) {
         question->request =
             (struct kv_request){.operation = KV_SCAN,
                                 .is_stale = true,
@@ -278,12 +283,8 @@ static bool make_request(const struct debug_query *query, struct view *view,
         return find_range(&view->range, query->prefix, (struct bytes){0}, &question->request);
     }
     if (strcmp(query->view, "content") == 0) {
-        question->request =
-            (struct kv_request){.operation = KV_RANGE,
-                                .is_stale = true,
-                                .range = {kv_prefix_span(query->prefix, view->range.end),
-                                          .limit = 1, .order = KV_SORT_DESCENDING,
-                                          .target = KV_SORT_BY_MOD, .is_keys_only = true}};
+        question->request = mirror_content_request(query->prefix, 0, view->range.end);
+        question->request.is_stale = true;
         question->take = take_content;
         return true;
     }
@@ -337,6 +338,36 @@ static enum status search(struct server *s, const struct debug_client *client,
     return key_search_finish(&state) ? STATUS_OK : status;
 }
 
+struct reader {
+    struct server *server;
+    struct kv_caller caller;
+};
+
+/* A user may read the reports but not their folders, so a refusal is no case for the audit log. */
+static enum kv_problem read_as(void *context, const struct kv_request *request,
+                               mirror_view_take *take, void *take_context) {
+    const struct reader *reader = context;
+    struct question question = {.request = *request, .take = take, .context = take_context};
+    question.request.is_stale = true;
+    question.request.caller = reader->caller;
+    (void)ask(reader->server, &question); /* take() is called only after a success */
+    return question.problem;
+}
+
+static enum status list_mirrors(struct server *s, const struct debug_client *client,
+                                struct bytes prefix, struct question *question,
+                                struct text_writer *w) {
+    struct reader reader = {s, question->request.caller};
+    struct mirror_view view = {.read = read_as, .context = &reader};
+    question->take = mirror_view_take_reports;
+    question->context = &view;
+    enum status status = ask_as_user(s, client, prefix, question);
+    if (status == STATUS_OK)
+        mirror_view_print(&view, w);
+    arena_close(&view.arena);
+    return status;
+}
+
 static int fail(struct text_writer *w, int code, const char *text) {
     text_put(w, text);
     return code;
@@ -361,12 +392,15 @@ int server__inspect(void *context, const struct debug_client *client,
         return fail(
             w, 400,
             "view must be tree, search, deleted, version, versions, changes, values, glance, "
-            "content, readable, usage, locks or leases, and start the next_hex of that view\n");
+            "content, mirrors, readable, usage, locks or leases, and start the next_hex of that view\n");
     enum status status = log_in(context, client, &login);
     question.request.caller = login.caller;
-    if (status == STATUS_OK)
-        status = is_search ? search(context, client, query, &question, w)
-                           : ask_as_user(context, client, query->prefix, &question);
+    if (status == STATUS_OK && is_search)
+        status = search(context, client, query, &question, w);
+    else if (status == STATUS_OK && strcmp(query->view, "mirrors") == 0)
+        status = list_mirrors(context, client, query->prefix, &question, w);
+    else if (status == STATUS_OK)
+        status = ask_as_user(context, client, query->prefix, &question);
     if (status == STATUS_OK)
         return 200;
     if (question.problem == KV_PROBLEM_PERMISSION_DENIED)

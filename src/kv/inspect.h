@@ -40,6 +40,7 @@ struct kv_inspection {
     struct kv_history_place start; /* changes: where the page begins; zeros: at the newest */
     int64_t after_revision;        /* changes: only those of later revisions */
     bool wants_values;             /* changes: with the old and the new value */
+    bool counts_rest;              /* changes: sets `rest_count` */
     struct bytes first_key;        /* deleted: where the page begins; empty: at the prefix */
     uint8_t end[KEY_BYTES_MAX];    /* memory for the request's span */
 };
@@ -168,6 +169,7 @@ struct kv_inspected {
     struct kv_listed_change *changes; /* the newest revision first */
     size_t change_count;
     struct kv_history_place next; /* with `has_more`: the start of the next page of changes */
+    uint64_t rest_count;          /* changes of the last listed revision that did not fit */
     int64_t compacted_revision;   /* the changes up to this revision are gone; 0: none is */
 };
 

@@ -193,6 +193,21 @@ static enum status list_page(struct walk *walk) {
     return status == STATUS_OK ? list_windows(walk, after + 1, start.revision - 1) : status;
 }
 
+static enum status count(struct walk *walk, const struct kv_version *version) {
+    (void)version;
+    walk->in->result->rest_count++;
+    return STATUS_OK;
+}
+
+static enum status count_rest(struct walk *walk) {
+    const struct kv_inspected *result = walk->in->result;
+    const struct kv_place next = {result->next.revision, result->next.position};
+    if (!walk->in->inspection->counts_rest || result->change_count == 0 ||
+        result->changes[result->change_count - 1].revision != next.revision)
+        return STATUS_OK;
+    return scan(walk, next, next.revision, count);
+}
+
 enum status kv__inspect_changes(struct kv_inspector *in) {
     struct walk walk = {.in = in};
     const struct kv_span *readable = NULL;
@@ -206,5 +221,5 @@ enum status kv__inspect_changes(struct kv_inspector *in) {
     walk.readable.spans = (struct kv_span *)readable; /* only read */
     if (status == STATUS_OK)
         status = list_page(&walk);
-    return status == STATUS_STALE ? STATUS_OK : status;
+    return status == STATUS_STALE ? count_rest(&walk) : status;
 }

@@ -5,11 +5,10 @@
 
 #include "base/bounds.h"
 #include "base/text.h"
+#include "mirrors/mirrors.h"
 #include "phalanx/shared/process/capture.h"
 
 #include <limits.h>
-
-#define MIRROR_REPORTS ".phalanx-mirrors/"
 
 /* Among the reports of a folder, this subfolder has the keys of turns.h, which are no reports. */
 #define MIRROR_TURNS ".phalanx-mirror-turns/"

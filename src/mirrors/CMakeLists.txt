@@ -1,0 +1,1 @@
+phalanx_room(mirrors ROOMS kv ground PRIVATE json-c)
