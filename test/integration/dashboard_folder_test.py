@@ -16,10 +16,6 @@ def texts(tab, selector):
     return tab.evaluate(f"{visible(selector)}.map((node) => node.textContent)")
 
 
-def roll_back_to(tab, revision):
-    """Up to the review."""
-    tab.click("Roll back to here…", f"#revisions li[data-key*=' {revision} '] button")
-    tab.wait("document.getElementById('rollback-summary').textContent !== 'Comparing…'", "the review")
 
 
 @test
@@ -40,10 +36,10 @@ def a_folder_is_rolled_back_and_forward_again_on_the_secure_cluster(story):
     expect(texts(tab, "#revisions .change a") == [line[-1] for line in logged])
     expect(tab.changes("#revisions")[:4] == ["+n", f"-{MARKUP}", "-a=1", "+a=2"], tab.changes("#revisions"))
     expect(texts(tab, "#values tbody a") == ["a", "a=2 ↵ b=1 ↵ ", "new", "n", "same", "1"], texts(tab, "#values a"))
-    expect(len(texts(tab, "#revisions button")) == len(logged) - 1, "the newest revision is the present")
+    expect(len(texts(tab, "#revisions button")) == len(logged))
     tab.expect_to_fit()
 
-    roll_back_to(tab, logged[3][0])
+    tab.review_rollback(logged[2][0])
     expect(tab.changes("#rollback") == ["-a=2", "+a=1", f"+{MARKUP}", "-n"], tab.changes("#rollback"))
     expect(cluster.ok("export", "shop/app/") == bad and not tab.is_shown(".evil"))
     command = tab.text("#rollback-command").split()[1:]
@@ -69,16 +65,16 @@ def a_rollback_writes_only_what_was_reviewed(story):
     server, tab = open_alone(story)
     client = server.client()
     client.put("app/same", "1")
-    revision = client.put("app/binary", b"\xff\0").revision
-    client.put("app/binary", "text")
+    client.put("app/binary", b"\xff\0")
+    revision = client.put("app/binary", "text").revision
     lease = grant(client)
     tab.select_folder("app/")
     for change, line in ((lambda: client.put("app/binary", "newer"), "-newer"),
                          (lambda: client.delete("app/same"), "+1"),
                          (lambda: client.put("app/added", "late"), "-late")):
         ask(client, f'KV/Put key:"app/worker" value:"up" lease:{lease}')
-        roll_back_to(tab, revision)
-        tab.see("#rollback-summary", "Keys with a lease")
+        tab.review_rollback(revision)
+        tab.see("#rollback-summary", "these still differ: app/worker.")
         change()
         tab.click("Roll back")
         tab.see("#rollback-problem", "Nothing was written")
@@ -86,11 +82,11 @@ def a_rollback_writes_only_what_was_reviewed(story):
         expect(line in tab.changes("#rollback") and client.get("app/binary").value == b"newer", line)
         tab.click("Cancel", "#rollback button")
 
-    roll_back_to(tab, revision)
+    tab.review_rollback(revision)
     client.put("elsewhere", "1")
     ask(client, f'KV/Put key:"app/worker" value:"busy" lease:{lease}')
     tab.click("Roll back")
-    tab.see("#outcome", f"Rolled app/ back to revision {revision}")
+    tab.see("#outcome", f"Partly rolled app/ back to revision {revision - 1}")
     expect([client.get(f"app/{key}").value for key in ("binary", "same", "worker")] == [b"\xff\0", b"1", b"busy"])
     expect(not client.get("app/added").found)
     tab.expect_quiet(409)
@@ -104,12 +100,10 @@ def a_rollback_that_is_impossible_says_why(story):
     client.delete("app/key")
     client.put("app/key", "2")
     tab.select_folder("app/")
-    roll_back_to(tab, first + 1)
-    tab.see("#rollback-problem", "every key under app/ would be deleted")
-    tab.click("Roll back")
+    tab.review_rollback(first + 1)
     tab.key("Escape")
     tab.see("#revisions")
-    roll_back_to(tab, first)
+    tab.review_rollback(first + 1)
     ask(client, f"KV/Compact revision:{first + 2}")
     tab.click("Roll back")
     tab.see("#rollback-problem", "Nothing was written: that version is no longer in the history")
@@ -120,7 +114,7 @@ def a_rollback_that_is_impossible_says_why(story):
 
 
 @test
-def changes_come_in_pages_and_only_a_small_folder_shows_its_values(story):
+def more_changes_appear_in_place_and_only_a_small_folder_shows_its_values(story):
     server, tab = open_alone(story)
     client = server.client()
     keys = [f"app/{n:02}" for n in range(31)]
@@ -131,18 +125,32 @@ def changes_come_in_pages_and_only_a_small_folder_shows_its_values(story):
     client.put(keys[30], "1")
     tab.wait("document.getElementById('values').hidden", "that the values of a large folder are hidden")
     ask(client, 'KV/DeleteRange key:"app/" range_end:"app0"')
-    expected = keys + keys[::-1]
-    for first in range(0, len(expected), 10):
-        if first > 0:
-            tab.click("Older changes", "a")
+
+    def click_and_see(text, expected):
+        tab.see("#revisions button", text)
+        top = tab.evaluate(f"{visible('#revisions button')}.find((one) => one.textContent === {text!r})"
+                           ".scrollIntoView({ block: 'end' }) ?? scrollY")
+        tab.click(text)
         tab.wait(f"JSON.stringify({visible('#revisions .change a')}.map((link) => link.textContent)) ==="
-                 f" JSON.stringify({json.dumps(expected[first:first + 10])})", f"the changes from {first} on")
+                 f" JSON.stringify({json.dumps(expected)})", f"the changes after {text}")
+        return top, tab.evaluate("scrollY")
+    tab.see("#revisions li:first-child > p", "31 keys")
+    before, after = click_and_see("Older changes", keys[:10] + keys[:-11:-1])
+    expect(after >= before > 0, before, after)
+    click_and_see("Show 21 more", keys + keys[:-11:-1])
+    for count in (20, 30, 31):
+        click_and_see("Older changes", keys + keys[::-1][:count])
+    client.put("app/new", "1")
+    tab.see("#revisions li:first-child", "app/new")
+    expect(len(texts(tab, "#revisions .change")) == 63, "an update keeps what the user has loaded")
     expect(not tab.is_shown("#revisions-older"))
     tab.expect_quiet()
 
+    Shell(server.address).ok("import", stdin="".join(f"{key}\t2\n" for key in keys).encode())
+    click_and_see("Show newer changes", keys[:10])
     tab.open(start_dashboard(story, server.address).url + "#data?prefix=app/")
     tab.see("#revisions li")
-    expect(not tab.is_shown("#revisions button"))
+    expect(not tab.is_shown("#revisions li > p button"))
 
 
 @test
@@ -203,12 +211,53 @@ def a_push_of_many_keys_is_rolled_back_from_the_first_page(story):
         sh.ok("push", str(folder), "app/")
         exports.append(sh.ok("export", "app/"))
     tab.select_folder("app/")
+    tab.see("#revisions li > p", "40 keys")
     tab.click("Roll back to before this…")
     tab.see("#rollback-summary", "40 keys")
     tab.expect_to_fit()
     tab.click("Roll back")
     tab.see("#revisions li:first-child ins", "good")
     expect(sh.ok("export", "app/") == exports[0] != exports[1])
+
+
+# Each request for a folder of the tree takes half a second. hold() stops the requests for values.
+BUSY_MACHINE = """((real) => {
+    let gate = null;
+    const pause = () => new Promise((done) => { setTimeout(done, 500); });
+    window.asked = [];
+    window.hold = () => { gate = new Promise((done) => { window.release = done; }); };
+    window.fetch = async (url, options) => {
+        asked.push(url);
+        if (url.includes('view=tree')) await pause();
+        if (url.includes('view=glance')) await gate;
+        return real(url, options);
+    };
+})(fetch)"""
+
+
+@test
+def what_is_in_sight_is_refreshed_first_and_tells_its_age(story):
+    server, tab = open_alone(story)
+    client, folders = server.client(), [f"f{n:02}/" for n in range(20)]
+    Shell(server.address).ok("import", stdin="".join(f"{f}{n:02}\t1\n" for f in folders for n in range(25)).encode())
+    for folder in folders:
+        tab.select_folder(folder)
+        tab.see("#revisions .change", folder)
+    tab.evaluate(BUSY_MACHINE)
+    client.put("f19/00a", "new")
+    tab.see("#values", "00a")
+    tab.see("#tree", "00a")
+    trees = [url for url in tab.evaluate("asked") if "view=tree" in url]
+    position = next(i for i, url in enumerate(trees) if "f19/" in url)
+    expect(position < 4, trees)
+
+    tab.evaluate("hold()")
+    client.put("f00/00b", "out of sight")
+    tab.see("#stream", "s old")
+    tab.evaluate("release()")
+    tab.see("#stream", "live")
+    tab.wait("document.getElementById('tree').textContent.includes('00b')", "the folders out of sight", 90)
+    tab.expect_quiet()
 
 
 if __name__ == "__main__":

@@ -85,6 +85,9 @@ def reports_are_followed_in_a_store_that_is_too_large_to_follow(story):
     wait_for_text(browser, "loaded revision 7")
     put_reports(node, ["web-1"], "rejected")
     wait_for_text(browser, "rejected revision 7")
+    put_reports(node, ["web-1"], "pending", cluster_id="1", verdict_at_ms=1)
+    wait_for_text(browser, "behind: loading revision 7")
+    expect(b"behind" in Shell(node.address).ok("mirrors"))
 
 
 @test
@@ -101,7 +104,8 @@ def a_stopped_mirror_is_behind_once_its_folder_changes(story):
     expect(not browser.evaluate(IS_GREEN) and "behind: loaded revision" in browser.text("#mirrors"))
     browser.evaluate("document.getElementById('tab-overview').click()")
     browser.wait("document.getElementById('mirrors-alert').innerText.includes('1 of 1 mirror behind. web')",
-                 "the alert")
+                 "the alert", 60)
+    expect(Shell(node.address)("mirrors", "c/", "-hosts", "1")[0] == 1, "the page has a shorter grace period")
     mirror.send_signal(signal.SIGCONT)
     browser.wait("document.getElementById('mirrors-alert').hidden", "the end of the alert")
 

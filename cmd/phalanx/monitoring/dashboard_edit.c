@@ -150,7 +150,7 @@ static void serve_restore(const struct edit *edit) {
 
 /* ---- A folder's rollback --------------------------------------------------------------------- */
 
-static void respond_with_preview(const struct edit *edit, const struct cli_rollback *rollback) {
+static void respond_with_rollback(const struct edit *edit, const struct cli_rollback *rollback) {
     char *body = NULL;
     size_t len = 0;
     struct text_writer w = text_writer_to(open_memstream(&body, &len));
@@ -166,18 +166,22 @@ static void roll_back(const struct edit *edit, bool is_preview) {
     struct cli_caller *caller = edit->editor->caller;
     struct cli_rollback rollback;
     uint64_t digest = 0;
+    int64_t until = 0;
     if (edit->revision == 0 || !read_hex(edit->exchange, "digest", &digest) ||
+        !read_revision(edit->exchange, "until", &until) ||
         !cli_rollback_init(&rollback, COMMAND, edit->key)) {
-        http_respond_text(edit->exchange, 400, "a rollback needs a folder and a revision\n");
+        http_respond_text(edit->exchange, 400, "a rollback needs a folder and two revisions\n");
         return;
     }
-    enum cli_exit end = is_preview ? cli_rollback_preview(&rollback, caller, edit->revision)
-                                   : cli_rollback_commit(&rollback, caller, edit->revision, digest);
+    rollback.revision = edit->revision;
+    rollback.until = until;
+    enum cli_exit end = is_preview ? cli_rollback_preview(&rollback, caller)
+                                   : cli_rollback_commit(&rollback, caller, digest);
     const char *message = rollback.changes.message.text;
-    if (end == CLI_EXIT_OK && is_preview)
-        respond_with_preview(edit, &rollback);
-    else if (end == CLI_EXIT_OK || end == CLI_EXIT_PRECONDITION)
-        respond_with_revision(edit, end == CLI_EXIT_OK ? 200 : 409, rollback.changes.revision);
+    if (end == CLI_EXIT_OK)
+        respond_with_rollback(edit, &rollback);
+    else if (end == CLI_EXIT_PRECONDITION)
+        respond_with_revision(edit, 409, rollback.changes.revision);
     else if (message[0] != '\0')
         respond_with_line(edit, http_code_of(end, RPC_OK), message);
     else

@@ -8,11 +8,12 @@
  * existing key keeps its lease. A new key gets the lease L, in hexadecimal and optional, and a
  * deleted key is restored with its old one.
  *
- *     POST /edit/preview?key=F&revision=R             what would roll the folder F back to R
- *     POST /edit/rollback?key=F&revision=R&digest=D   does that, as `cp F F -rev R -delete`
+ *     POST /edit/preview?key=F&revision=R&until=U             what would roll the folder F back to R
+ *     POST /edit/rollback?key=F&revision=R&until=U&digest=D   does that
  *
- * A preview writes nothing. Its body has the changes with whole values, and their digest D. The
- * rollback has a conflict unless it finds the same changes.
+ * If U is 0, that is `cp F F -rev R -delete`. Otherwise, the changes after revision U stay. A
+ * preview writes nothing. Its body has the changes with whole values, and their digest D. The
+ * rollback has a conflict unless it finds the same changes. Both list the keys that will differ.
  *
  * The status is 200 if the key was changed, and 409 after a conflict. Both have the
  * body {"revision": N}, the store's revision afterward. Other responses are a line of text. After

@@ -8,7 +8,7 @@
 
 bool cli_rollback_init(struct cli_rollback *rollback, const char *command, struct bytes folder) {
     *rollback = (struct cli_rollback){.source.command = command,
-                                      .changes = {&rollback->source, .deletes = true}};
+                                      .changes = {&rollback->source, .deletes = true, .may_empty = true}};
     return cli_place_init(&rollback->source.place, folder, false) &&
            cli_place_init(&rollback->changes.target, folder, false);
 }
@@ -18,10 +18,40 @@ void cli_rollback_close(struct cli_rollback *rollback) {
     arena_close(&rollback->source.arena);
 }
 
-static enum cli_exit find(struct cli_rollback *rollback, struct cli_caller *caller,
-                          int64_t revision) {
-    enum cli_exit end = cli_folder_read(&rollback->source, caller, revision);
-    return end == CLI_EXIT_OK ? cli_changes_find(&rollback->changes, caller, 0) : end;
+/* Keeps the writes whose keys are as they were found. A key that has its old value needs none. */
+static void spare_overwritten(struct cli_rollback *rollback, const struct cli_folder *now) {
+    struct cli_changes *changes = &rollback->changes;
+    size_t count = 0;
+    rollback->overwritten = arena_take(&changes->arena, changes->count * sizeof(struct bytes));
+    CHECK(rollback->overwritten != NULL);
+    for (size_t i = 0; i < changes->count; i++) {
+        const struct cli_write *write = &changes->writes[i];
+        const struct bytes name = bytes_of(write->key.data + now->place.len,
+                                           write->key.len - now->place.len);
+        const struct cli_folder_item *item = cli_folder_item_named(now, name);
+        bool is_reverted =
+            write->is_delete ? item == NULL : item && bytes_equal(item->value, write->value);
+        if (write->mod_revision == (item ? item->mod_revision : 0))
+            changes->writes[count++] = *write;
+        else if (!is_reverted)
+            rollback->overwritten[rollback->overwritten_count++] = write->key;
+    }
+    changes->count = count;
+    changes->revision = now->revision;
+}
+
+static enum cli_exit find(struct cli_rollback *rollback, struct cli_caller *caller) {
+    struct cli_folder now = {rollback->source.command, .place = rollback->source.place};
+    enum cli_exit end = cli_folder_read(&rollback->source, caller, rollback->revision);
+    if (end == CLI_EXIT_OK)
+        end = cli_changes_find(&rollback->changes, caller, rollback->until);
+    if (end != CLI_EXIT_OK || rollback->until == 0 || rollback->changes.count == 0)
+        return end;
+    end = cli_folder_read(&now, caller, 0);
+    if (end == CLI_EXIT_OK)
+        spare_overwritten(rollback, &now);
+    arena_close(&now.arena);
+    return end;
 }
 
 /* A key and its revision determine the old value, and the rollback's revision the new one. */
@@ -34,12 +64,11 @@ static uint64_t digest_of(const struct cli_changes *changes) {
     return digest;
 }
 
-enum cli_exit cli_rollback_preview(struct cli_rollback *rollback, struct cli_caller *caller,
-                                   int64_t revision) {
+enum cli_exit cli_rollback_preview(struct cli_rollback *rollback, struct cli_caller *caller) {
     struct cli_changes *changes = &rollback->changes;
     size_t bytes = 0;
     changes->wants_old_values = changes->is_dry_run = true;
-    enum cli_exit end = find(rollback, caller, revision);
+    enum cli_exit end = find(rollback, caller);
     if (end != CLI_EXIT_OK)
         return end;
     for (size_t i = 0; i < changes->count; i++)
@@ -53,8 +82,8 @@ enum cli_exit cli_rollback_preview(struct cli_rollback *rollback, struct cli_cal
 }
 
 enum cli_exit cli_rollback_commit(struct cli_rollback *rollback, struct cli_caller *caller,
-                                  int64_t revision, uint64_t digest) {
-    enum cli_exit end = find(rollback, caller, revision);
+                                  uint64_t digest) {
+    enum cli_exit end = find(rollback, caller);
     if (end != CLI_EXIT_OK)
         return end;
     if (digest_of(&rollback->changes) != digest)
@@ -69,22 +98,42 @@ static void put_value(struct json *j, const char *name, bool exists, struct byte
         json_null(j, name);
 }
 
+static void put_changes(struct json *j, const struct cli_changes *changes) {
+    json_hex(j, "digest", digest_of(changes));
+    json_bool(j, "is_emptying", changes->skipped_count == changes->source->count);
+    json_open(j, "changes", '[');
+    for (size_t i = 0; i < changes->count; i++) {
+        const struct cli_write *write = &changes->writes[i];
+        json_open(j, NULL, '{');
+        json_hex_bytes(j, "key_hex", write->key);
+        json_i64(j, "revision", write->mod_revision);
+        put_value(j, "old", write->mod_revision != 0, write->old_value);
+        put_value(j, "new", !write->is_delete, write->value);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static void put_differing(struct json *j, const struct bytes *keys, size_t count,
+                          const char *reason) {
+    for (size_t i = 0; i < count; i++) {
+        json_open(j, NULL, '{');
+        json_hex_bytes(j, "key_hex", keys[i]);
+        json_text(j, "reason", reason);
+        json_close(j, '}');
+    }
+}
+
 void cli_rollback_print(const struct cli_rollback *rollback, struct text_writer *w) {
     const struct cli_changes *changes = &rollback->changes;
     struct json j = {.w = w};
     json_open(&j, NULL, '{');
-    json_hex(&j, "digest", digest_of(changes));
-    json_u64(&j, "kept_count", changes->kept_count);
-    json_u64(&j, "skipped_count", changes->skipped_count);
-    json_open(&j, "changes", '[');
-    for (size_t i = 0; i < changes->count; i++) {
-        const struct cli_write *write = &changes->writes[i];
-        json_open(&j, NULL, '{');
-        json_hex_bytes(&j, "key_hex", write->key);
-        put_value(&j, "old", write->mod_revision != 0, write->old_value);
-        put_value(&j, "new", !write->is_delete, write->value);
-        json_close(&j, '}');
-    }
+    json_i64(&j, "revision", changes->revision);
+    if (changes->is_dry_run)
+        put_changes(&j, changes);
+    json_open(&j, "differing", '[');
+    put_differing(&j, changes->differing, changes->differing_count, "lease");
+    put_differing(&j, rollback->overwritten, rollback->overwritten_count, "changed");
     json_close(&j, ']');
     json_close(&j, '}');
     text_put(w, "\n");

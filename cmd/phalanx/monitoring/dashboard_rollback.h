@@ -8,8 +8,14 @@
 #include "phalanx/shared/folder/changes.h"
 
 struct cli_rollback {
+    /* The caller sets these two after cli_rollback_init(). */
+    int64_t revision; /* whose values the folder gets */
+    int64_t until;    /* only the changes up to this revision are reverted; 0: all */
+
     struct cli_folder source;
     struct cli_changes changes; /* its `message` explains a failure, unless a request failed */
+    struct bytes *overwritten;  /* keys that stay, because they were changed again after `until` */
+    size_t overwritten_count;
 };
 
 /* False: the name is too long for a folder, and there is nothing to close. */
@@ -19,14 +25,14 @@ void cli_rollback_close(struct cli_rollback *rollback);
 
 /* Finds the changes, and writes nothing. Fails as cli_changes_find(), and with CLI_EXIT_ERROR if
  * they are too many for one revision or too large for a browser. */
-enum cli_exit cli_rollback_preview(struct cli_rollback *rollback, struct cli_caller *caller,
-                                   int64_t revision);
+enum cli_exit cli_rollback_preview(struct cli_rollback *rollback, struct cli_caller *caller);
 
-/* Prints a preview as JSON, with its digest. */
+/* Prints the result of either as JSON: the keys that still differ afterward, and of a preview also
+ * the changes and their digest. */
 void cli_rollback_print(const struct cli_rollback *rollback, struct text_writer *w);
 
 /* CLI_EXIT_PRECONDITION: the changes are no longer those of the digest, and nothing was written. */
 enum cli_exit cli_rollback_commit(struct cli_rollback *rollback, struct cli_caller *caller,
-                                  int64_t revision, uint64_t digest);
+                                  uint64_t digest);
 
 #endif

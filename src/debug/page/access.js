@@ -36,6 +36,8 @@ export function createAccess() {
     /** @type {(hex: string) => boolean} */
     mayWrite: (hex) => isWritable((span) => covers(span, hex)),
     /** @type {(prefix: string) => boolean} */
+    mayWriteAll: (prefix) => isWritable((span) => covers(span, prefix) && !span.end_hex.startsWith(prefix)),
+    /** @type {(prefix: string) => boolean} */
     mayWriteSome: (prefix) => isWritable((span) => covers(span, prefix) || span.key_hex.startsWith(prefix)),
   };
 }

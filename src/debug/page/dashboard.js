@@ -117,8 +117,8 @@ function takeStatus(status) {
   newest = status;
   lostBy = null;
   past.add(status);
-  showLive(status.as_of_ms);
   data.show(status);
+  showLive(status.as_of_ms, data.lagMs());
   // A moment of the past stands still.
   if (isFirst || view.get().atMs === null) showAll();
   else showPresent();

@@ -18,7 +18,7 @@ import { createOutcome } from './outcome.js';
 import { fetchBody, fetchVersionAfter, session } from './requests.js';
 import { createRevisions } from './revisions.js';
 import { createRollback } from './rollback.js';
-import { createScans } from './scans.js';
+import { OLD_MS, createScans } from './scans.js';
 import { createSearch } from './search.js';
 import { createTree } from './tree.js';
 import { createValue } from './value.js';
@@ -30,6 +30,19 @@ const SCANNED_VERSIONS_MAX = 500000;
 
 // While the store changes, the tab waits this many times as long as its last load took, before the next one.
 const PAUSE_FACTOR = 4;
+const PAUSE_MS_MAX = 2000;
+
+/**
+ * @typedef {object} State  The store between two changes. There is one object for each, so they compare by identity.
+ * @property {string} id
+ * @property {number} seenAtMs  when a status last reported it, by performance.now()
+ */
+
+/** @type {(last: ?State, status: object) => State} */
+function stateOf(last, { store }) {
+  const id = `${store.revision} ${store.compact_revision} ${store.leases}`;
+  return Object.assign(last?.id === id ? last : { id }, { seenAtMs: performance.now() });
+}
 
 function showCrumbs({ hex, isKey }) {
   const ends = [...new Set([0, ...foldersOf(hex).map((folder) => folder.length), hex.length])];
@@ -75,7 +88,7 @@ export function createData(leftTab) {
   const editor = createEditor(access, { changed: () => lists.forEach((list) => list.draw()), saved: onSaved, discarded: onDiscarded, visit });
   const rollback = createRollback(onRolledBack);
   const actions = createActions(editor, access);
-  const [tree, search] = [createTree(editor.hasDraft), createSearch(editor.hasDraft)];
+  const [tree, search] = [createTree(editor.hasDraft, () => present), createSearch(editor.hasDraft)];
   const lists = [tree, search];
   const value = createValue((hex, version, revision) => {
     actions.see(version);
@@ -83,19 +96,19 @@ export function createData(leftTab) {
   });
   const versions = createVersions(actions.restore);
   const values = { ...createValues(), isAllowed: ({ hex }) => access.mayReadAll(hex) };
-  const revisions = { ...createRevisions(rollback.begin), isScan: true, isAllowed: ({ hex }) => access.mayReadSome(hex) };
+  const mayRollBack = (hex) => access.mayReadAll(hex) && access.mayWriteAll(hex);
+  const revisions = { ...createRevisions((hex, at) => rollback.begin({ hex, at }), mayRollBack), isScan: true, isAllowed: ({ hex }) => access.mayReadSome(hex) };
   const [folders, locks, leases] = [createFolders(), createLocks(), createLeases()].map((panel) => ({ ...panel, isScan: true, isAllowed: values.isAllowed }));
   const scans = createScans();
   const mirrors = createMirrors(() => ({ nowMs: status.as_of_ms, isStale: hasFailed || !status.verdicts.serves_reads.ok }));
   const updateAlert = createMirrorsAlert();
   let place = null;
   let status = null;
-  let shown = null; // the state of the store when it was loaded; null: nothing is
+  let present = null; // the state of the store
+  let shown = null; // its state when the panels were loaded; null: nothing is
   let hasFailed = false; // the last load
   let dueAtMs = Infinity; // the earliest time for the next automatic load
   let newest = 0; // of the loads; an older one stops
-
-  const stateOf = ({ store }) => `${store.revision} ${store.compact_revision} ${store.leases}`;
 
   function panelsHere(isScanWanted) {
     if (place.isKey) return [value, versions];
@@ -120,7 +133,7 @@ export function createData(leftTab) {
       showNote(panel, null, false);
       return null;
     }
-    const [beganAtMs, state] = [performance.now(), stateOf(status)];
+    const [beganAtMs, state] = [performance.now(), present];
     const { body, error } = await fetchBody(panel.url(place)).then((body) => ({ body }), (error) => ({ error }));
     if (number !== newest) return null;
     if (panel.isScan) scans.record(panel, beganAtMs, error ? {} : { state, revision: body.revision });
@@ -139,7 +152,7 @@ export function createData(leftTab) {
     newest += 1;
     const number = newest;
     const beganAtMs = performance.now();
-    const state = stateOf(status);
+    const state = present;
     const { isKey } = place;
     const panels = panelsHere(isScanWanted).filter((panel) => !isAutomatic || !scans.has(panel) || scans.isDue(panel, state));
     shown ??= state;
@@ -153,9 +166,9 @@ export function createData(leftTab) {
     if (failure && byId(firstPanel().ids[0]).matches('.is-empty')) showNote(firstPanel(), `Failed to load: ${failure.message}.`, false);
     const errors = failure ? [failure] : [];
     if (!failure) {
-      const loadTree = () => (isRefresh ? tree.refresh() : tree.reveal());
+      const loadTree = isAutomatic ? tree.catchUp : isRefresh ? tree.refresh : tree.reveal;
       const steps = panels.map((panel) => () => loadPanel(panel, number));
-      for (const step of isKey ? [...steps, loadTree] : [loadTree, ...steps]) errors.push(await step());
+      for (const step of isKey || isRefresh ? [...steps, loadTree] : [loadTree, ...steps]) errors.push(await step());
     }
     if (number !== newest) return;
     if (isRefresh) shown = state;
@@ -163,7 +176,7 @@ export function createData(leftTab) {
     byId('scan').hidden = isKey || Boolean(failure) || !byId('folders').hidden || !access.mayReadAll(place.hex);
     // Waiting for an unreachable node has cost it nothing, so its next status starts the next load.
     const isUnreachable = errors.some((error) => error && [undefined, 502].includes(error.status));
-    const pauseMs = isUnreachable ? 0 : PAUSE_FACTOR * (performance.now() - beganAtMs);
+    const pauseMs = isUnreachable ? 0 : Math.min(PAUSE_FACTOR * (performance.now() - beganAtMs), PAUSE_MS_MAX);
     // A refused request is not repeated: the browser would ask for a password again, and the audit log would fill.
     if (!errors.some((error) => [401, 403].includes(error?.status))) dueAtMs = performance.now() + pauseMs;
   }
@@ -173,12 +186,20 @@ export function createData(leftTab) {
     byId('data-off').hidden = status.key_browser;
     byId('location').hidden = !status.key_browser;
     if (!status.key_browser) return;
-    const state = stateOf(status);
     showStaleness(status);
     mirrors.redraw();
-    scans.markOld(state);
+    scans.markOld(present);
+    const isOutdated = () => hasFailed || shown !== present || scans.isAnyDue(present) || mirrors.isInGrace() || tree.outdated().length > 0;
     if (shown === null) load();
-    else if (performance.now() >= dueAtMs && (hasFailed || shown !== state || scans.isAnyDue(state))) load({ isRefresh: true, isAutomatic: true });
+    else if (performance.now() >= dueAtMs && isOutdated()) load({ isRefresh: true, isAutomatic: true });
+  }
+
+  // How far the oldest part in sight lags behind the store, or 0 if that is not worth telling.
+  function lagMs() {
+    if (!place || shown === null) return 0;
+    const states = [shown, ...tree.outdated().filter(({ isInSight }) => isInSight).map(({ state }) => state)];
+    const ms = present.seenAtMs - Math.min(...states.map(({ seenAtMs }) => seenAtMs));
+    return ms >= OLD_MS ? ms : 0;
   }
 
   // Loads everything again, once this node has applied the revision.
@@ -215,11 +236,12 @@ export function createData(leftTab) {
     outcome.focus();
   }
 
-  // Undo is another rollback, with its own review.
-  function onRolledBack(hex, at, revision) {
-    outcome.rolledBack(hex, at, revision, () => rollback.begin(hex, revision - 1));
-    if (place?.hex === hex && place.start) visit(folderLink(hex));
+  // Undo is another rollback, of that one revision, with its own review.
+  function onRolledBack(result) {
+    const { hex, revision } = result;
+    outcome.rolledBack(result, () => rollback.begin({ hex, at: revision - 1, until: revision }));
     outcome.focus();
+    revisions.fold();
     showRevision(hex, revision);
   }
 
@@ -244,6 +266,7 @@ export function createData(leftTab) {
     newest += 1;
     scans.clear();
     rollback.leave();
+    revisions.fold();
     ['scan', ...[mirrors, values, revisions, folders, locks, leases, value, versions].flatMap(({ ids }) => ids)].forEach((id) => { byId(id).hidden = true; });
     showTab(place !== null);
     if (place) {
@@ -262,8 +285,10 @@ export function createData(leftTab) {
 
   return {
     isOpen: () => place !== null,
+    lagMs,
     show(newStatus) {
       status = newStatus;
+      present = stateOf(present, status);
       if (!place && status.key_browser && (session.isLoggedIn || !status.protections.authentication)) updateAlert(status.store.revision);
       actions.draw();
       update();

@@ -183,9 +183,11 @@ export function showNoData(reason) {
 
 // ---- The stream
 
-export function showLive(atMs) {
+// `lagMs` is the age of what the data tab shows, or 0.
+export function showLive(atMs, lagMs) {
   document.body.classList.remove('is-stale');
-  setText(byId('stream'), `live, ${clock(atMs)}`);
+  setText(byId('stream'), lagMs > 0 ? `the keys shown are ${duration(lagMs)} old` : `live, ${clock(atMs)}`);
+  setAttributes(byId('stream'), { 'data-tone': lagMs > 0 ? 'warn' : null });
 }
 
 // Where else the same can be seen.

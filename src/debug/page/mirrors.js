@@ -1,4 +1,5 @@
 // The hosts that mirror a folder, as `phalanx mirrors` lists them. cmd/phalanx/shared/mirrors/report.h defines their reports.
+// The node adds each report's `lag`, by the code that the CLI uses (src/mirrors).
 
 import { byId, setAttributes, setText } from './dom.js';
 import { UNKNOWN, count, duration, plural, revisionText } from './format.js';
@@ -7,6 +8,7 @@ import { fetchBody } from './requests.js';
 import { createTable } from './table.js';
 
 const REPORTS = hexOfName('.phalanx-mirrors/');
+const TURNS = '/.phalanx-mirror-turns/'; // its keys are no reports
 
 // More rows would push the other panels off the screen, so the note below the table sums up the rest.
 const FOLDED_ROWS_MAX = 3;
@@ -36,15 +38,26 @@ function parseOrNull(text) {
   }
 }
 
-function reportOf({ value, has_lease: hasLease }) {
+// Only a mirror that has loaded a revision, or is loading one, has a `lag`, and only if the user may read its folder.
+function judged(state, output, lag) {
+  if (['recent', 'overdue'].includes(lag)) {
+    const advice = 'the folder has changed since; check that the mirror runs, and may read the folder and write its report';
+    return { state: { ...BEHIND, text: `behind: ${state.text}` }, output: advice };
+  }
+  const isUnchecked = state.rank === GOOD.rank && !lag;
+  return { state: isUnchecked ? { ...state, tone: null, mark: OPEN.mark, title: 'not compared with the folder' } : state, output };
+}
+
+function reportOf({ value, has_lease: hasLease, lag }) {
   if (!hasLease) return unknown('the report has no lease, so no mirror keeps it; delete its key');
-  const { state: name, revision, target_revision: target, keys, cluster_id: clusterId, verdict_at_ms: atMs, output } = parseOrNull(value) ?? {};
+  const { state: name, revision, target_revision: target, keys, verdict_at_ms: atMs, rejected_by: rejecter, output } = parseOrNull(value) ?? {};
   const state = STATES.get(name);
   if (!state || ![revision, target, keys].every(Number.isInteger) || typeof output !== 'string') {
     return unknown('the key holds no report that this version understands');
   }
-  const text = state.text.replace('#', revisionText(target));
-  return { state: { ...state, text }, revision, target, keys, clusterId, output, atMs: Number.isInteger(atMs) ? atMs : null };
+  const isUntried = name === 'rejected' && typeof rejecter === 'string';
+  const text = isUntried ? `not tried, because ${visible(rejecter)} has rejected it` : state.text.replace('#', revisionText(target));
+  return { ...judged({ ...state, text }, output, lag), lag, revision, atMs: Number.isInteger(atMs) ? atMs : null };
 }
 
 function rowOf(item) {
@@ -52,6 +65,8 @@ function rowOf(item) {
   const nameAt = folderEnds(hex).at(-1);
   return { hex, host: hex.slice(nameAt), prefix: hex.slice(REPORTS.length, nameAt), ...reportOf(item) };
 }
+
+const rowsOf = ({ items }) => items.filter(({ key }) => !key.includes(TURNS)).map(rowOf);
 
 const COLUMNS = [
   { name: 'host', head: 'host', cell: ({ hex, host }) => ({ text: nameOfHex(host), href: keyLink(hex) }) },
@@ -65,42 +80,13 @@ const COLUMNS = [
 // A folder of reports shows the same table as the folder that they are about.
 const scopeOf = ({ hex }) => (hex.startsWith(REPORTS) ? hex : REPORTS + hex);
 
-const urlOf = (scope) => `debug/data?view=values&prefix=${percentEncoded(scope)}`;
-const fetchReadable = async () => (await fetchBody('debug/data?view=readable')).readable;
+const urlOf = (scope) => `debug/data?view=mirrors&prefix=${percentEncoded(scope)}`;
 const hasFailed = ({ state }) => state.rank === BAD.rank;
 const isMarkedBehind = ({ state }) => state.rank === BEHIND.rank;
 const hasLoaded = ({ state }) => state.rank === GOOD.rank;
 
-// ---- A mirror that hangs, or has lost its permission, cannot say that it is behind
-
-// Of more folders, the reports are not compared.
-const COMPARED_FOLDERS_MAX = 50;
-
-// For the prefix of each loaded report that the user may read: its newest key and number of keys.
-async function fetchContents(rows, readable) {
-  const mayRead = (prefix) => readable.some((span) => span.is_prefix && prefix.startsWith(span.key_hex));
-  const prefixes = [...new Set(rows.filter(hasLoaded).map(({ prefix }) => prefix))].filter(mayRead);
-  const contents = new Map();
-  for (const prefix of prefixes.slice(0, COMPARED_FOLDERS_MAX)) {
-    contents.set(prefix, await fetchBody(`debug/data?view=content&prefix=${percentEncoded(prefix)}`));
-  }
-  return contents;
-}
-
-// As cmd/phalanx/config/mirror/behind.c. A report that is newer than the content is not behind it.
-function isBehind({ target, keys, clusterId }, content) {
-  if (clusterId !== content.cluster_id) return true;
-  return content.revision >= target && (content.mod_revision > target || content.keys !== keys);
-}
-
-function compared(row, contents) {
-  if (!hasLoaded(row)) return row;
-  const content = contents.get(row.prefix);
-  if (!content) return { ...row, state: { ...row.state, tone: null, mark: OPEN.mark, title: 'not compared with the folder' } };
-  if (!isBehind(row, content)) return row;
-  const output = 'the folder has changed since; check that the mirror runs, and may read the folder and write its report';
-  return { ...row, state: { ...BEHIND, text: `behind: ${row.state.text}` }, output };
-}
+// Its grace period ends without any change in the store.
+const isInGrace = ({ lag }) => ['busy', 'recent'].includes(lag);
 
 // ---- The table
 
@@ -142,15 +128,13 @@ export function createMirrors(present) {
   const update = createTable(byId('mirrors-table'), COLUMNS, ({ hex }) => hex);
   const toggle = byId('mirrors-toggle');
   let reports = [];
-  let contents = new Map();
-  let comparisons = 0; // an older one is dropped
   let hasMore = false;
   let isExpanded = false;
 
   // Returns the note.
   function draw() {
     const now = present();
-    const rows = reports.map((row) => asShown(compared(row, contents), now)).sort((a, b) => a.state.rank - b.state.rank);
+    const rows = reports.map((row) => asShown(row, now)).sort((a, b) => a.state.rank - b.state.rank);
     const isShort = rows.length <= FOLDED_ROWS_MAX;
     update(isShort || isExpanded ? rows : rows.filter((row) => !hasLoaded(row)).slice(0, FOLDED_ROWS_MAX));
     toggle.hidden = isShort;
@@ -164,15 +148,6 @@ export function createMirrors(present) {
     if (!byId('mirrors').matches('[hidden], .is-empty')) setText(byId('mirrors-note'), draw());
   }
 
-  async function compare() {
-    comparisons += 1;
-    const number = comparisons;
-    const found = await fetchReadable().then((readable) => fetchContents(reports, readable)).catch(() => new Map());
-    if (number !== comparisons) return;
-    contents = found;
-    redraw();
-  }
-
   toggle.addEventListener('click', () => {
     isExpanded = !isExpanded;
     draw();
@@ -181,13 +156,13 @@ export function createMirrors(present) {
     ids: ['mirrors'],
     isAllowed: (place, readable) => readable.some((span) => span.is_prefix && scopeOf(place).startsWith(span.key_hex)),
     url: (place) => urlOf(scopeOf(place)),
-    show({ items, more }) {
-      reports = items.map(rowOf);
-      hasMore = more;
-      if (reports.some(hasLoaded)) compare();
+    show(body) {
+      reports = rowsOf(body);
+      hasMore = body.more;
       return draw();
     },
     redraw,
+    isInGrace: () => !byId('mirrors').hidden && reports.some(isInGrace),
   };
 }
 
@@ -203,11 +178,10 @@ function scopesOf(readable) {
 }
 
 async function fetchRows() {
-  const readable = await fetchReadable();
+  const { readable } = await fetchBody('debug/data?view=readable');
   const rows = [];
-  for (const scope of scopesOf(readable)) rows.push(...(await fetchBody(urlOf(scope))).items.map(rowOf));
-  const contents = await fetchContents(rows, readable);
-  return rows.map((row) => compared(row, contents));
+  for (const scope of scopesOf(readable)) rows.push(...rowsOf(await fetchBody(urlOf(scope))));
+  return rows;
 }
 
 function showAlert(failed, behind, total) {
@@ -221,21 +195,15 @@ function showAlert(failed, behind, total) {
 }
 
 // Returns a function that brings the overview's line about mirrors up to a revision of the store.
-// Every mirror is behind for a moment, so the line waits until the same report is behind twice.
 export function createMirrorsAlert() {
-  const idOf = ({ hex, target }) => `${hex} ${target}`;
   let shownRevision = null;
-  let wasBehind = new Set();
   let isPaused = false;
 
   // Returns whether it is final.
   async function look() {
     const rows = await fetchRows();
-    const behind = rows.filter(isMarkedBehind);
-    const lasting = behind.filter((row) => wasBehind.has(idOf(row)));
-    wasBehind = new Set(behind.map(idOf));
-    showAlert(rows.filter(hasFailed), lasting, rows.length);
-    return lasting.length === behind.length;
+    showAlert(rows.filter(hasFailed), rows.filter(({ lag }) => lag === 'overdue'), rows.length);
+    return !rows.some(isInGrace);
   }
 
   return async function update(revision) {

@@ -5,7 +5,7 @@ import { byId, element, setAttributes } from './dom.js';
 import { dayAndClock } from './format.js';
 import { clientOf } from './locks.js';
 import { folderLink, keyLink, nameOfHex } from './names.js';
-import { fetchVersionAfter, sendChange } from './requests.js';
+import { ABSENT, fetchVersionAfter, sendChange } from './requests.js';
 
 /** @typedef {import('./requests.js').Version} Version */
 
@@ -21,8 +21,31 @@ export function describeChange(version) {
   return `It was ${version.deleted ? 'deleted' : 'written'}${client && ` by ${client}`}${when}, in revision ${version.revision}.`;
 }
 
+// Returns the key's newest version, or null if the node cannot show it, and a sentence about its author.
+export async function fetchAuthor(hex, revision) {
+  const body = await fetchVersionAfter(hex, revision);
+  const version = body && (body.version ?? ABSENT);
+  return { version, author: version ? describeChange(version) : 'This node cannot show that change yet.' };
+}
+
 /** @type {(error: Error & {isInDoubt: boolean}) => string} */
 export const describeFailure = ({ isInDoubt, message }) => `${isInDoubt ? 'The write may or may not have been applied' : 'Nothing was written'}: ${message}.`;
+
+const REASONS = {
+  lease: 'Keys that have or had a lease belong to running programs, so these still differ',
+  changed: 'These keys were changed again, and keep their newer values',
+};
+
+/**
+ * Sentences that name the keys which a rollback leaves different.
+ * @type {(differing: {key_hex: string, reason: string}[]) => string[]}
+ */
+export const describeDiffering = (differing) => Object.entries(REASONS).flatMap(([reason, lead]) => {
+  const names = differing.filter((key) => key.reason === reason).map(({ key_hex: hex }) => nameOfHex(hex));
+  return names.length > 0 ? [`${lead}: ${names.join(', ')}.`] : [];
+});
+
+const hasValueOf = (version, other) => (other.deleted ? version.deleted : !version.deleted && version.value === other.value && version.value_bytes === other.value_bytes);
 
 const verbOf = ({ before, after }) => (after.deleted ? 'Deleted' : before.deleted ? 'Created' : 'Saved');
 
@@ -43,20 +66,31 @@ export function createOutcome(undone) {
 
   const sayOfKey = (hex, ...words) => say({ hex, href: keyLink(hex) }, ...words);
 
-  async function undo(change) {
+  // The write that is in the way may be an earlier attempt, whose response was lost.
+  async function explainConflict({ hex, before }, revision, isInDoubt) {
+    const { version, author } = await fetchAuthor(hex, revision);
+    if (version && hasValueOf(version, before)) {
+      sayOfKey(hex, 'The change of', ` is undone. ${author}`);
+      undone(hex, version);
+    } else {
+      sayOfKey(hex, isInDoubt ? 'The earlier attempt may have been applied:' : 'Not undone:', ` has changed again. ${author}`, { tone: 'bad' });
+    }
+  }
+
+  async function undo(change, wasInDoubt = false) {
     const { hex, before, after } = change;
     try {
       const { isConflict, revision } = await sendChange({ hex, base: after, target: before, at: after.revision - 1 });
       if (isConflict) {
-        const body = await fetchVersionAfter(hex, revision);
-        sayOfKey(hex, 'Not undone:', ` has changed again. ${body ? describeChange(body.version) : ''}`, { tone: 'bad' });
+        await explainConflict(change, revision, wasInDoubt);
       } else {
         const lock = before.is_lock && after.deleted ? ' If others wait for this lock, the key is now behind them.' : '';
         sayOfKey(hex, 'Undid the change of', ` in revision ${revision}.${lock}`);
         undone(hex, { ...before, revision, at_ms: null });
       }
-    } catch (error) {
-      sayOfKey(hex, 'Undo of', ` failed. ${describeFailure(error)}`, { offer: () => undo(change), tone: 'bad' });
+    } catch ({ message, isInDoubt: isNowInDoubt }) {
+      const isInDoubt = wasInDoubt || isNowInDoubt;
+      sayOfKey(hex, 'Undo of', ` failed. ${describeFailure({ isInDoubt, message })}`, { offer: () => undo(change, isInDoubt), tone: 'bad' });
     }
   }
 
@@ -88,7 +122,13 @@ export function createOutcome(undone) {
     },
     /** @param {import('./editor.js').Discarded} draft */
     discarded: (draft) => say({ hex: draft.hex, href: draft.link }, 'Discarded the draft of', '.', { offer: () => revive(draft) }),
-    /** @type {(hex: string, at: number, revision: number, offer: () => void) => void} */
-    rolledBack: (hex, at, revision, offer) => say({ hex, href: folderLink(hex) }, 'Rolled', ` back to revision ${at}, in revision ${revision}.`, { offer }),
+    /** @type {(result: import('./rollback.js').Result, offer: () => void) => void} */
+    rolledBack({ hex, at, until, revision, differing, author }, offer) {
+      const isPartial = differing.length > 0;
+      const lead = until ? `${isPartial ? 'Partly undid' : 'Undid'} revision ${until} of` : isPartial ? 'Partly rolled' : 'Rolled';
+      const target = until ? '' : ` back to revision ${at}`;
+      const sentences = [author ? `${target}. ${author}` : `${target}, in revision ${revision}.`, ...describeDiffering(differing)];
+      say({ hex, href: folderLink(hex) }, lead, sentences.join(' '), { offer: author ? null : offer, tone: isPartial ? 'warn' : null });
+    },
   };
 }

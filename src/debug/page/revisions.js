@@ -1,12 +1,15 @@
 // A folder's recent changes, as `phalanx log` lists them: the newest revision first, and each change with its diff.
 
 import { loadComparison } from './comparison.js';
-import { byId, element, keep, setAttributes } from './dom.js';
-import { iso } from './format.js';
+import { byId, element, keep, setText } from './dom.js';
+import { count, iso } from './format.js';
 import { clientOf } from './locks.js';
-import { folderLink, keyCell, percentEncoded } from './names.js';
-import { ABSENT } from './requests.js';
+import { keyCell, percentEncoded } from './names.js';
+import { ABSENT, fetchBody } from './requests.js';
 import { createHiddenNote, deletionOf } from './versions.js';
+
+// One click loads at most so many more changes of a revision.
+const REST_STEP = 100;
 
 /**
  * One key's change, under a line that names it.
@@ -28,69 +31,147 @@ function createChange(change) {
   return createKeyChange(change, action, diff);
 }
 
-function createButton(text, act) {
-  const button = element('button', { type: 'button', class: 'for-editing for-writing' }, text);
+// ---- Pages
+
+const urlOf = (hex, query = '') => `debug/data?view=changes&prefix=${percentEncoded(hex)}${query}`;
+const startQueryOf = (body) => `&start=${percentEncoded(body.next_hex)}`;
+
+// A page as { rows, older }. A row is { revision, changes, restCount, rest }. `older` and `rest` are the queries that
+// continue the list and the row, and `older` is null at the end.
+function pageOfChanges(body) {
+  const rows = [];
+  for (const change of body.changes) {
+    if (rows.at(-1)?.revision !== change.revision) rows.push({ revision: change.revision, changes: [], restCount: 0 });
+    rows.at(-1).changes.push(change);
+  }
+  if (!body.rest_count) return { rows, older: body.more ? startQueryOf(body) : null };
+  Object.assign(rows.at(-1), { restCount: body.rest_count, rest: startQueryOf(body) });
+  return { rows, older: `&before=${rows.at(-1).revision}` };
+}
+
+async function loadRest(hex, row) {
+  for (const wanted = row.changes.length + REST_STEP; row.restCount > 0 && row.changes.length < wanted;) {
+    const [part] = pageOfChanges(await fetchBody(urlOf(hex, row.rest))).rows;
+    if (part?.revision !== row.revision) throw new Error('that revision is no longer in the history');
+    Object.assign(row, part, { changes: [...row.changes, ...part.changes] });
+  }
+}
+
+// ---- The list
+
+function createButton(attributes, text, act) {
+  const button = element('button', { type: 'button', ...attributes }, text);
   button.addEventListener('click', act);
   return button;
 }
 
-function createRevision(changes, rollBack) {
+function createRevision({ revision, changes, restCount }, { rollBack, showRest }) {
   const [first] = changes;
+  const total = changes.length + restCount;
   const head = element(
     'p',
     {},
-    element('b', {}, `revision ${first.revision}`),
+    element('b', {}, `revision ${revision}`),
+    element('span', {}, total > 1 ? `${count(total)} keys` : ''),
     element('time', {}, iso(first.at_ms) || 'time unknown'),
     element('span', {}, clientOf(first)),
-    createButton('Roll back to here\u2026', () => rollBack(first.revision)),
-    createButton('Roll back to before this\u2026', () => rollBack(first.revision - 1)),
+    createButton({ class: 'for-editing' }, 'Roll back to before this\u2026', rollBack),
   );
-  return element('li', {}, head, ...changes.map(createChange));
+  return element('li', {}, head, element('div'), createButton({}, '', showRest));
 }
 
-function groupedByRevision(changes) {
-  const groups = [];
-  for (const change of changes) {
-    if (groups.at(-1)?.[0].revision === change.revision) groups.at(-1).push(change);
-    else groups.push([change]);
-  }
-  return groups;
+function updateRevision(item, { changes, restCount }, mayRollBack) {
+  const [list, more] = [...item.children].slice(-2);
+  item.querySelector('.for-editing').hidden = !mayRollBack;
+  list.append(...changes.slice(list.children.length).map(createChange));
+  const rest = changes.length + restCount - list.children.length;
+  more.hidden = rest === 0;
+  setText(more, rest > REST_STEP ? `Show ${REST_STEP} of ${count(rest)} more` : `Show ${rest} more`);
 }
 
-function noteOn({ changes, more, compacted_revision: compacted }) {
-  if (more) return changes.length === 0 ? 'None among the newest changes of the store.' : '';
+function noteOn({ rows, older }, compacted) {
+  if (older) return rows.length === 0 ? 'None among the newest changes of the store.' : '';
   if (compacted > 0) return `The changes up to revision ${compacted} are compacted.`;
-  return changes.length === 0 ? 'None.' : '';
+  return rows.length === 0 ? 'None.' : '';
 }
 
 /**
  * A panel of the data tab. Calls rollBack() with a folder, and the revision whose state it should get.
  * @param {(hex: string, revision: number) => void} rollBack
+ * @param {(hex: string) => boolean} mayRollBack
  */
-export function createRevisions(rollBack) {
+export function createRevisions(rollBack, mayRollBack) {
+  let newest = null; // { hex, body }
+  let extended = null; // the list as a page, once the user has asked for more than the first one
+  let isLoading = false;
+
+  const listed = () => extended ?? pageOfChanges(newest.body);
+
+  // An extended list takes new rows only if no change is missing between them. Otherwise, it stays as the user reads it.
+  function takeNewRows() {
+    const { rows, older } = pageOfChanges(newest.body);
+    const newer = rows.filter(({ revision }) => revision > (extended.rows[0]?.revision ?? 0));
+    const hasGap = older !== null && newer.length > 0 && newer.length === rows.length;
+    if (!hasGap) extended.rows = [...newer, ...extended.rows];
+    return !hasGap;
+  }
+
+  // Returns the note.
+  function draw() {
+    const { hex, body } = newest;
+    byId('revisions-newest').hidden = !extended || takeNewRows();
+    const list = listed();
+    const rows = list.rows.filter(({ revision }) => revision > body.compacted_revision);
+    const actionsOf = ({ revision }) => ({
+      rollBack: () => rollBack(hex, revision - 1),
+      showRest: () => extend((page) => loadRest(hex, page.rows.find((row) => row.revision === revision))),
+    });
+    keep(
+      byId('revisions-list'),
+      rows,
+      ({ revision }) => `${hex} ${revision}`,
+      (row) => createRevision(row, actionsOf(row)),
+      (item, row) => updateRevision(item, row, hex.endsWith('2f') && mayRollBack(hex)), // the whole store is no folder
+    );
+    byId('revisions-older').hidden = list.older === null;
+    return noteOn(list, body.compacted_revision);
+  }
+
+  async function extend(load) {
+    if (isLoading) return;
+    const page = listed();
+    [extended, isLoading] = [page, true];
+    const problem = await load(page).then(() => '', (error) => `Failed to load: ${error.message}.`);
+    isLoading = false;
+    if (page !== extended) return;
+    const note = draw();
+    setText(byId('revisions-note'), problem || note);
+  }
+
+  async function loadOlder(page) {
+    const { rows, older } = pageOfChanges(await fetchBody(urlOf(newest.hex, page.older)));
+    Object.assign(page, { rows: [...page.rows, ...rows], older });
+  }
+
+  // Goes back to the first page.
+  function fold() {
+    extended = null;
+    byId('revisions-list').replaceChildren();
+  }
+
+  byId('revisions-older').addEventListener('click', () => extend(loadOlder));
+  byId('revisions-newest').addEventListener('click', () => {
+    fold();
+    setText(byId('revisions-note'), draw());
+  });
+
   return {
     ids: ['revisions'],
-    url: ({ hex, start }) => `debug/data?view=changes&prefix=${percentEncoded(hex)}&start=${percentEncoded(start)}`,
-    show(body, { hex, start }) {
-      const groups = groupedByRevision(body.changes);
-      const isFolder = hex.endsWith('2f'); // the whole store is none
-      keep(
-        byId('revisions-list'),
-        groups,
-        ([first, ...others]) => `${hex} ${first.revision} ${first.key_hex} ${others.length}`,
-        (changes) => createRevision(changes, (revision) => rollBack(hex, revision)),
-        (item, changes) => {
-          const [toHere, toBefore] = item.firstChild.querySelectorAll('button');
-          // The newest revision is the folder's present.
-          toHere.hidden = !isFolder || (changes === groups[0] && !start);
-          // After a push of many keys, the revision before it is many pages away.
-          toBefore.hidden = !isFolder || changes !== groups.at(-1) || !body.more;
-        },
-      );
-      const older = `${folderLink(hex)}${hex ? '&' : '?'}start=${body.next_hex}`;
-      setAttributes(byId('revisions-older'), { hidden: !body.more, href: body.more && older });
-      setAttributes(byId('revisions-newest'), { hidden: !start, href: folderLink(hex) });
-      return noteOn(body);
+    url: ({ hex }) => urlOf(hex),
+    show(body, { hex }) {
+      newest = { hex, body };
+      return draw();
     },
+    fold,
   };
 }

@@ -2,58 +2,104 @@
 // changes as `phalanx cp -rev -delete` does, and only if they are still those of the review.
 
 import { createChanges } from './changes.js';
-import { byId, setAttributes, setText } from './dom.js';
+import { createComparison } from './comparison.js';
+import { byId, element, setAttributes, setText } from './dom.js';
 import { count, plural } from './format.js';
 import { keyArgument, nameOfHex } from './names.js';
-import { describeFailure } from './outcome.js';
-import { fetchRollback, sendRollback } from './requests.js';
+import { describeDiffering, describeFailure, fetchAuthor } from './outcome.js';
+import { ABSENT, fetchRollback, sendRollback } from './requests.js';
 import { createKeyChange } from './revisions.js';
+
+/**
+ * @typedef {object} Goal
+ * @property {string} hex  the folder
+ * @property {number} at  the revision whose values it should get
+ * @property {number} [until]  revert only the changes up to this revision, and none that was overwritten since
+ */
+
+/**
+ * With an `author`, the folder was found rolled back after a lost response, and the sentence says by whom.
+ * @typedef {Goal & {revision: number, differing: object[], author?: string}} Result
+ */
 
 const actionOf = (change) => (change.new === null ? 'delete' : change.old === null ? 'create' : 'update');
 
-function summaryOf({ changes, kept_count: keptCount, skipped_count: skippedCount }) {
+function summaryOf({ changes, differing }) {
   const counts = ['update', 'create', 'delete']
     .map((action) => [action, changes.filter((change) => actionOf(change) === action).length])
     .filter(([, number]) => number > 0)
     .map(([action, number]) => `${count(number)} to ${action}`);
-  return [
-    changes.length === 0 ? 'The folder already has these values.' : `This changes ${plural(changes.length, 'key')} in one revision: ${counts.join(', ')}.`,
-    keptCount + skippedCount > 0 && 'Keys with a lease belong to running programs, and are neither brought back nor deleted.',
-  ].filter(Boolean).join(' ');
+  const nothing = differing.length > 0 ? 'This can change no key.' : 'The folder already has these values.';
+  const lead = changes.length === 0 ? nothing : `This changes ${plural(changes.length, 'key')} in one revision: ${counts.join(', ')}.`;
+  return [lead, ...describeDiffering(differing)].join(' ');
 }
 
 const createRow = (change) => createKeyChange(change, actionOf(change), createChanges(change.old ?? '', change.new ?? ''));
 
-/**
- * Calls done() after the commit, with the folder, the revision that it went back to, and the new revision.
- * @param {(hex: string, at: number, revision: number) => void} done
- */
+// ---- What has happened since a review
+
+const byKey = (keys) => new Map(keys.map((key) => [key.key_hex, key]));
+
+// The keys that were written between two plans, each with the value that it had at the first.
+function writtenBetween(reviewed, plan) {
+  const [before, now] = [byKey(reviewed.changes), byKey(plan.changes)];
+  return [
+    ...reviewed.changes.filter(({ key_hex: hex, revision }) => now.get(hex)?.revision !== revision).map(({ key_hex: hex, old }) => ({ hex, value: old })),
+    ...plan.changes.filter(({ key_hex: hex }) => !before.has(hex)).map((change) => ({ hex: change.key_hex, value: change.new })),
+  ];
+}
+
+function isApplied(reviewed, plan) {
+  const open = byKey([...plan.changes, ...plan.differing]);
+  return !reviewed.changes.some(({ key_hex: hex }) => open.has(hex));
+}
+
+// The names appear at once, and the authors one request at a time.
+async function showWritten(keys, revision) {
+  const rows = keys.map(({ hex }) => createKeyChange({ key_hex: hex }, '', element('div')));
+  setText(byId('rollback-since-title'), `${plural(keys.length, 'key has', 'keys have')} changed since your review:`);
+  byId('rollback-since-changes').replaceChildren(...rows);
+  for (const [i, { hex, value }] of keys.entries()) {
+    const { version, author } = await fetchAuthor(hex, revision);
+    if (!rows[i].isConnected) return;
+    const older = value === null ? ABSENT : { ...ABSENT, deleted: false, value };
+    rows[i].replaceWith(createKeyChange({ key_hex: hex }, author, version ? createComparison(hex, older, version) : null));
+  }
+}
+
+// ---- The review
+
+/** @param {(result: Result) => void} done  called after the commit */
 export function createRollback(done) {
-  let current = null; // { hex, at, plan, problem, isSaving, opener }
+  let current = null; // { goal, plan, problem, isSaving, isInDoubt, opener }
 
   function draw() {
     byId('rollback').hidden = current === null;
     byId('data').classList.toggle('has-rollback', current !== null);
     if (current === null) return;
-    const { hex, at, plan, problem, isSaving } = current;
+    const { goal: { hex, at, until }, plan, problem, isSaving } = current;
     const folder = keyArgument(hex);
-    setText(byId('rollback-title'), `Roll ${nameOfHex(hex)} back to revision ${at}`);
+    setText(byId('rollback-title'), until ? `Undo revision ${until} of ${nameOfHex(hex)}` : `Roll ${nameOfHex(hex)} back to revision ${at}`);
     setText(byId('rollback-summary'), plan ? summaryOf(plan) : problem ? '' : 'Comparing\u2026');
     setText(byId('rollback-command'), `phalanx cp ${folder} ${folder} -rev ${at} -delete`);
-    byId('rollback-command').parentNode.hidden = folder.startsWith('-hex');
+    byId('rollback-command').parentNode.hidden = Boolean(until || plan?.is_emptying) || folder.startsWith('-hex');
     setText(byId('rollback-problem'), problem);
     setText(byId('rollback-next'), isSaving ? 'Rolling back\u2026' : 'Roll back');
     setAttributes(byId('rollback-next'), { 'aria-disabled': isSaving || !plan?.changes.length });
   }
 
-  async function review(rollback, problem) {
-    Object.assign(rollback, { plan: null, problem });
+  function clear() {
+    ['rollback-changes', 'rollback-since-changes'].forEach((id) => byId(id).replaceChildren());
     draw();
-    byId('rollback-changes').replaceChildren();
+  }
+
+  async function review(rollback) {
+    Object.assign(rollback, { plan: null, problem: '' });
+    clear();
     byId('rollback').focus({ preventScroll: true });
     window.scrollTo(0, 0);
     try {
-      rollback.plan = await fetchRollback(rollback.hex, rollback.at);
+      rollback.plan = await fetchRollback(rollback.goal);
     } catch (error) {
       rollback.problem = `The folder cannot be rolled back: ${error.message}.`;
     }
@@ -62,10 +108,26 @@ export function createRollback(done) {
     draw();
   }
 
+  // The write that is in the way may be an earlier attempt, whose response was lost.
+  async function reviewAgain(rollback) {
+    const reviewed = rollback.plan;
+    await review(rollback);
+    const { goal, plan, isInDoubt } = rollback;
+    if (rollback !== current || !plan) return;
+    if (isInDoubt && isApplied(reviewed, plan)) {
+      end();
+      const { author } = await fetchAuthor(reviewed.changes[0].key_hex, plan.revision);
+      done({ ...goal, revision: plan.revision, differing: plan.differing, author });
+      return;
+    }
+    rollback.problem = `${isInDoubt ? 'The earlier attempt may have been applied, but' : 'Nothing was written, because'} the folder has changed since the review.`;
+    draw();
+    showWritten(writtenBetween(reviewed, plan), plan.revision);
+  }
+
   function end() {
     current = null;
-    draw();
-    byId('rollback-changes').replaceChildren();
+    clear();
   }
 
   async function commit() {
@@ -73,15 +135,16 @@ export function createRollback(done) {
     if (rollback.isSaving || !rollback.plan?.changes.length) return;
     Object.assign(rollback, { isSaving: true, problem: '' });
     draw();
-    const { isConflict, revision, error } = await sendRollback(rollback.hex, rollback.at, rollback.plan.digest).catch((error) => ({ error }));
+    const { isConflict, revision, differing, error } = await sendRollback(rollback.goal, rollback.plan.digest).catch((error) => ({ error }));
     rollback.isSaving = false;
     if (!error && !isConflict) {
       end();
-      done(rollback.hex, rollback.at, revision);
+      done({ ...rollback.goal, revision, differing });
     } else if (isConflict) {
-      review(rollback, 'Nothing was written, because the folder has changed since the review. This is the new diff.');
+      reviewAgain(rollback);
     } else {
-      rollback.problem = describeFailure(error);
+      rollback.isInDoubt ||= error.isInDoubt;
+      rollback.problem = describeFailure({ isInDoubt: rollback.isInDoubt, message: error.message });
       draw();
       byId('rollback-problem').scrollIntoView({ block: 'nearest' });
     }
@@ -99,10 +162,10 @@ export function createRollback(done) {
   byId('rollback').addEventListener('keydown', (event) => event.key === 'Escape' && cancel());
 
   return {
-    /** @type {(hex: string, at: number) => void} */
-    begin(hex, at) {
-      current = { hex, at, isSaving: false, opener: document.activeElement };
-      review(current, '');
+    /** @param {Goal} goal */
+    begin(goal) {
+      current = { goal, isSaving: false, isInDoubt: false, opener: document.activeElement };
+      review(current);
     },
     // A commit in flight stays on the screen, so that its result is seen.
     leave: () => current?.isSaving || end(),

@@ -13,7 +13,7 @@ const SCAN_MS_MAX = 3000;
 // A remaining TTL changes although the store does not.
 const TTL_PAUSE_MS = 2000;
 
-const OLD_MS = 5000;
+export const OLD_MS = 5000;
 
 export function createScans() {
   const scans = new Map(); // by panel, at this place: { state, endedAtMs, dueAtMs, asOf }

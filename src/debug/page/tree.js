@@ -11,10 +11,17 @@ const fetchPage = (hex, start) => fetchBody(`debug/data?view=tree&prefix=${perce
 /** @type {(entry: {value_bytes?: number, has_lease?: boolean}) => string} */
 export const detailOf = ({ value_bytes: size, has_lease: hasLease }) => (size === undefined ? '' : `${hasLease ? 'lease, ' : ''}${bytes(size)}`);
 
-/** @param {(link: string) => boolean} hasDraft */
-export function createTree(hasDraft) {
+// How long the tree may reload folders before the panels have their next turn.
+const CATCH_UP_MS = 1000;
+
+/**
+ * @param {(link: string) => boolean} hasDraft
+ * @param {() => import('./data.js').State} present
+ */
+export function createTree(hasDraft, present) {
   const list = byId('tree');
-  const listings = new Map(); // by folder: { entries, next, pageCount, hasLongKeys, error }
+  const listings = new Map(); // by folder: { entries, next, pageCount, hasLongKeys, error, state }
+  let rows = [];
   const open = new Set(['']);
   const closedSinceSelection = new Set(); // a slow response must not open these again
   let selected = { hex: '', isKey: false };
@@ -64,14 +71,15 @@ export function createTree(hasDraft) {
   function draw() {
     const { entries, hasLongKeys, error } = listings.get('') ?? {};
     const note = entries?.length === 0 && !hasLongKeys ? 'There are no keys yet.' : '';
-    show(rowsOfFolder('', 1));
+    rows = rowsOfFolder('', 1);
+    show(rows);
     setText(byId('tree-note'), error ? `Failed to load: ${error.message}.` : note);
   }
 
   // Loads as many pages as the folder had, or else one more.
   async function load(hex, addsPage = false) {
-    const old = listings.get(hex) ?? { entries: [], next: '', pageCount: 1 };
-    const listing = addsPage ? { ...old, error: null } : { entries: [], next: '', pageCount: 0 };
+    const old = listings.get(hex) ?? { entries: [], next: '', pageCount: 1, state: present() };
+    const listing = addsPage ? { ...old, error: null } : { entries: [], next: '', pageCount: 0, state: present() };
     try {
       do {
         const page = await fetchPage(hex, listing.next);
@@ -118,8 +126,40 @@ export function createTree(hasDraft) {
     return errors.find(Boolean);
   }
 
+  function rowsInSight() {
+    const frame = list.getBoundingClientRect();
+    const [top, bottom] = [Math.max(frame.top, 0), Math.min(frame.bottom, innerHeight)];
+    return rows.filter((row, i) => {
+      const box = list.children[i].getBoundingClientRect();
+      return box.bottom > top && box.top < bottom;
+    });
+  }
+
+  // The open folders that were loaded from an earlier state of the store: those in sight first, and then the oldest.
+  function outdated() {
+    const seen = new Set(rowsInSight().flatMap(({ hex = '' }) => ['', ...foldersOf(hex)]));
+    return ['', ...rows.filter(({ isOpen }) => isOpen).map(({ hex }) => hex)]
+      .map((hex) => ({ hex, isInSight: seen.has(hex), ...listings.get(hex) }))
+      .filter(({ state, error }) => state && (state !== present() || error))
+      .sort((a, b) => b.isInSight - a.isInSight || a.state.seenAtMs - b.state.seenAtMs);
+  }
+
+  // Reloads as many outdated folders as the time allows. Returns the first error.
+  async function catchUp() {
+    const untilMs = performance.now() + CATCH_UP_MS;
+    const errors = [];
+    for (const { hex } of outdated()) {
+      if (performance.now() > untilMs) break;
+      await load(hex);
+      errors.push(listings.get(hex).error);
+    }
+    return errors.find(Boolean);
+  }
+
   return {
     draw,
+    outdated,
+    catchUp,
     refresh: () => refresh(''),
     select(place) {
       selected = place;

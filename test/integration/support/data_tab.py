@@ -93,6 +93,11 @@ class DataTab(Firefox if os.environ.get("PHALANX_BROWSER") == "firefox" else Bro
         self.fill("#editor-text", new, old)
         self.click("Review changes")
 
+    def review_rollback(self, revision):
+        """To before that revision, in the selected folder."""
+        self.click("Roll back to before this…", f"#revisions li[data-key$=' {revision}'] button")
+        self.wait("document.getElementById('rollback-summary').textContent !== 'Comparing…'", "the review")
+
     def changes(self, selector):
         """The changed lines of a diff, each after its sign."""
         return self.evaluate(f"{visible(selector + ' :is(.is-del, .is-ins)')}"

@@ -35,10 +35,11 @@ class SecureCluster:
     def as_colleague(self, *words):
         self.ok(*words, "-user", f"{COLLEAGUE}:o")
 
+    def start_dashboard(self):
+        return start_dashboard(self.story, self.nodes[1].address, "-edit", "-user", "deploy:d", PHALANX_CLUSTER_KEY=OLD)
+
     def open_tab(self):
-        command = start_dashboard(self.story, self.nodes[1].address, "-edit", "-user", "deploy:d",
-                                  PHALANX_CLUSTER_KEY=OLD)
-        return DataTab(self.story, command.url)
+        return DataTab(self.story, self.start_dashboard().url)
 
 
 def open_alone(story):

@@ -8,19 +8,13 @@
 
 /* ---- Finding --------------------------------------------------------------------------------- */
 
-static int find_name(const void *name, const void *item) {
-    return bytes_compare(*(const struct bytes *)name, ((const struct cli_folder_item *)item)->name);
-}
-
 const struct cli_folder_item *cli_changes_item_above(const struct cli_changes *c,
                                                      struct bytes key) {
-    const struct cli_folder *source = c->source;
-    for (size_t end = c->target.len + 1; source->count > 0 && end <= key.len; end++) {
+    for (size_t end = c->target.len + 1; end <= key.len; end++) {
         if (end < key.len && key.data[end] != '/')
             continue;
         const struct bytes name = bytes_of(key.data + c->target.len, end - c->target.len);
-        const struct cli_folder_item *item =
-            bsearch(&name, source->items, source->count, sizeof *item, find_name);
+        const struct cli_folder_item *item = cli_folder_item_named(c->source, name);
         if (item != NULL)
             return item;
     }
@@ -116,7 +110,7 @@ enum cli_exit cli_changes_find(struct cli_changes *c, struct cli_caller *caller,
     c->count = c->kept_count = c->skipped_count = c->differing_count = 0;
     for (size_t i = 0; i < c->source->count; i++)
         c->skipped_count += is_skipped(c, &c->source->items[i]);
-    if (c->deletes && c->skipped_count == c->source->count)
+    if (c->deletes && !c->may_empty && c->skipped_count == c->source->count)
         return FAILURE(&c->message, CLI_EXIT_ERROR,
                        "nothing was changed: the source is empty, so every key under %s would be "
                        "deleted",

@@ -20,6 +20,7 @@ struct cli_changes {
     /* Keys that the source lacks are deleted. Those with a lease stay, as they belong to running
      * programs, and so do those at or below a skipped item. */
     bool deletes;
+    bool may_empty; /* the user has seen the deletes, so the source may have nothing to write */
     /* The source's keys are deleted, and the target's get their leases. Otherwise, items with a
      * lease are skipped. */
     bool is_move;
@@ -49,7 +50,7 @@ struct cli_changes {
 };
 
 /* Compares with the target at `revision`; 0: the newest. Fails as cli_caller_etcd(), and with
- * CLI_EXIT_ERROR if `deletes` is set and the source has nothing to write. */
+ * CLI_EXIT_ERROR if `deletes` is set without `may_empty`, and the source has nothing to write. */
 enum cli_exit cli_changes_find(struct cli_changes *changes, struct cli_caller *caller,
                                int64_t revision);
 

@@ -2,6 +2,8 @@
 
 #include "phalanx/output/output.h"
 
+#include <stdlib.h>
+
 /* ---- Reading --------------------------------------------------------------------------------- */
 
 /* The first response tells the newest revision, but that is current only for one part. */
@@ -74,6 +76,17 @@ enum cli_exit cli_folder_find(struct cli_folder *folder, struct cli_caller *call
     if (end == CLI_EXIT_OK)
         end = cli_place_narrow(&folder->place, &survey);
     return end == CLI_EXIT_OK ? cli_folder_read(folder, caller, survey.current_revision) : end;
+}
+
+static int find_name(const void *name, const void *item) {
+    return bytes_compare(*(const struct bytes *)name, ((const struct cli_folder_item *)item)->name);
+}
+
+const struct cli_folder_item *cli_folder_item_named(const struct cli_folder *folder,
+                                                    struct bytes name) {
+    if (folder->count == 0)
+        return NULL;
+    return bsearch(&name, folder->items, folder->count, sizeof *folder->items, find_name);
 }
 
 /* ---- Comparing ------------------------------------------------------------------------------- */

@@ -44,6 +44,10 @@ enum cli_exit cli_folder_find(struct cli_folder *folder, struct cli_caller *call
 /* Appends an item with a copy of the name, for a folder that does not come from the cluster. */
 struct cli_folder_item *cli_folder_add(struct cli_folder *folder, struct bytes name);
 
+/* Returns the item of this name, or NULL. */
+const struct cli_folder_item *cli_folder_item_named(const struct cli_folder *folder,
+                                                    struct bytes name);
+
 /* The one test of equality, for `diff` and for the commands that write. Leases do not count: a
  * write of the same value would only make a registration permanent. `stored` may be NULL. */
 static inline bool cli_folder_item_equals(const struct cli_folder_item *item,

@@ -1,0 +1,187 @@
+#!/usr/bin/env python3
+"""The Data tab rolls any change back, spares the work of colleagues, and says what it has really done."""
+
+from support import expect, main, test
+from support.data_tab import visible
+from support.editing import COLLEAGUE, SecureCluster, open_alone
+from support.queue import grant
+from support.scene import ask
+from support.shell import Shell
+
+# The next write is applied, and its response is lost.
+LOSE_A_RESPONSE = """((real) => {
+    window.fetch = async (url, options) => {
+        const response = await real(url, options);
+        if (!url.startsWith('edit/') || url.startsWith('edit/preview')) return response;
+        window.fetch = real;
+        throw new TypeError('lost');
+    };
+})(fetch)"""
+
+
+def values(client, *names):
+    return [(got.value.decode() if got.found else None) for got in (client.get(f"app/{name}") for name in names)]
+
+
+def roll_back(tab, revision):
+    tab.select_folder("app/")
+    tab.review_rollback(revision)
+    tab.click("Roll back")
+    tab.see("#outcome", f"back to revision {revision - 1}")
+
+
+def review_undo(tab, summary):
+    tab.click("Undo")
+    tab.see("#rollback-summary", summary)
+
+
+@test
+def the_first_change_after_a_compaction_is_rolled_back(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    client.put("app/key", "good")
+    Shell(server.address).ok("compact", "now")
+    bad = client.put("app/key", "bad").revision
+    client.put("app/later", "1")
+    roll_back(tab, bad)
+    expect(values(client, "key", "later") == ["good", None])
+    tab.expect_quiet()
+
+
+@test
+def a_refused_rollback_begins_with_the_change_of_the_colleague(story):
+    cluster, folder = SecureCluster(story), story.directory / "files"
+    folder.mkdir()
+    for text in ("good", "bad"):
+        for number in range(25):
+            (folder / f"{number:02}.conf").write_text(text)
+        cluster.ok("push", str(folder), "shop/app/")
+    tab = cluster.open_tab()
+    tab.select_folder("shop/app/")
+    tab.click("Roll back to before this…")
+    tab.see("#rollback-summary", "25 keys")
+    expect(not tab.is_shown("#rollback-since"))
+    cluster.as_colleague("put", "shop/app/24.conf", "urgent")
+    tab.click("Roll back")
+    tab.see("#rollback-since", f"written by {COLLEAGUE}")
+    expect(tab.changes("#rollback-since") == ["-bad", "+urgent"], tab.changes("#rollback-since"))
+    expect("shop/app/24.conf" in tab.text("#rollback-since") and not tab.is_shown(".evil"))
+    expect(tab.evaluate("document.getElementById('rollback-since').getBoundingClientRect().bottom < innerHeight"))
+    tab.expect_to_fit()
+    expect(cluster.ok("get", "shop/app/24.conf") == "urgent")
+
+    tab.click("Cancel", "#rollback button")
+    for words in ("role add sub", "role grant sub read shop/ -prefix", "role grant sub readwrite shop/app/ -prefix",
+                  "user grant deploy sub", "user revoke deploy shop"):
+        cluster.ok(*words.split())
+    tab.open(cluster.start_dashboard().url + "#data")
+    for prefix, is_offered in ("shop/app/", True), ("shop/", False):
+        tab.select_folder(prefix)
+        tab.see("#revisions li", "24.conf")
+        expect(tab.is_shown("#revisions li > p button") == is_offered, prefix)
+
+
+@test
+def undo_reverts_only_the_rollback(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    for name in ("a", "b", "gone"):
+        client.put(f"app/{name}", "good")
+    bad = client.put("app/a", "bad").revision
+    client.put("app/b", "bad")
+    client.put("app/new", "bad")
+    client.delete("app/gone")
+    roll_back(tab, bad)
+    client.put("app/added", "theirs")
+    client.put("app/b", "theirs")
+    review_undo(tab, "keep their newer values: app/b.")
+    names = tab.evaluate(f"{visible('#rollback-changes .change a')}.map((link) => link.textContent)")
+    expect(names == ["app/a", "app/gone", "app/new"], names)
+    client.put("app/added", "during the review")
+    tab.click("Roll back")
+    tab.see("#outcome", "Partly undid")
+    expect(values(client, "a", "b", "gone", "new", "added") == ["bad", "theirs", None, "bad", "during the review"])
+    tab.expect_quiet()
+
+
+@test
+def each_key_that_a_lease_keeps_different_is_named(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    lease = grant(client)
+
+    def put_leased(name, value):
+        ask(client, f'KV/Put key:"app/{name}" value:"{value}" lease:{lease}')
+    for name in ("had", "has", "same"):
+        put_leased(name, "good")
+    client.put("app/plain", "good")
+    bad = client.put("app/had", "bad").revision
+    put_leased("has", "bad")
+    put_leased("new", "bad")
+    tab.select_folder("app/")
+    tab.review_rollback(bad)
+    named = "still differ: app/had, app/has, app/new."
+    expect(named in tab.text("#rollback-summary") and "already" not in tab.text("#rollback-summary"))
+    tab.key("Escape")
+    client.put("app/plain", "bad")
+    roll_back(tab, bad)
+    expect(named in tab.text("#outcome") and "Partly rolled" in tab.text("#outcome"), tab.text("#outcome"))
+    expect(values(client, "plain", "had") == ["good", "bad"])
+
+
+@test
+def a_deleted_folder_comes_back_and_undo_deletes_it_again(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    client.put("app/a", "1")
+    last = client.put("app/b", "2").revision
+    ask(client, 'KV/DeleteRange key:"app/" range_end:"app0"')
+    roll_back(tab, last + 1)
+    expect(values(client, "a", "b") == ["1", "2"])
+    review_undo(tab, "2 to delete")
+    expect(not tab.is_shown("#rollback-command"), "cp would refuse it")
+    tab.click("Roll back")
+    tab.see("#outcome", "Undid revision")
+    expect(values(client, "a", "b") == [None, None])
+    tab.expect_quiet()
+
+
+@test
+def a_second_press_after_a_lost_response_tells_the_truth(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    client.put("app/key", "good")
+    bad = client.put("app/key", "bad").revision
+
+    def press_twice(button, place, meanwhile=lambda: None):
+        tab.evaluate(LOSE_A_RESPONSE)
+        tab.click(button)
+        tab.see(place, "may or may not have been applied")
+        meanwhile()
+        tab.click(button)
+    tab.select_folder("app/")
+    tab.review_rollback(bad)
+    press_twice("Roll back", "#rollback-problem", lambda: client.put("app/other", "theirs"))
+    tab.see("#outcome", f"Rolled app/ back to revision {bad - 1}. It was written")
+    expect(values(client, "key", "other") == ["good", "theirs"])
+
+    roll_back(tab, bad + 1)
+    review_undo(tab, "2 keys")
+    press_twice("Roll back", "#rollback-problem")
+    tab.see("#outcome", "Undid revision")
+    expect(values(client, "key", "other") == ["good", "theirs"])
+
+    for meanwhile, text in ((lambda: None, "The change of app/key is undone"),
+                            (lambda: client.put("app/key", "theirs"), "The earlier attempt may have been applied")):
+        tab.select("app/key")
+        tab.see("#value-text", "good")
+        tab.edit("app/key", "good", "edited")
+        tab.click("Save")
+        tab.see("#outcome", "Saved")
+        press_twice("Undo", "#outcome", meanwhile)
+        tab.see("#outcome", text)
+    tab.expect_quiet(409)
+
+
+if __name__ == "__main__":
+    main()
