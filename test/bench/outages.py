@@ -13,6 +13,7 @@ import itertools
 import math
 import multiprocessing
 import os
+import signal
 import sys
 import time
 from collections.abc import Callable
@@ -30,7 +31,6 @@ from support.story import Story, expect, run, wait_until
 from table import Table
 from wan_clusters import LEADER, TIMEOUT_S, Regions
 
-VALUE = b"v" * 2000  # more than one packet
 WARM_UP_S = 6  # members have measured their links, and have their read leases
 WATCH_S = 12  # at least, since a second outage may follow the first
 LIMIT_S = 25
@@ -49,9 +49,9 @@ def kill(mesh: Mesh) -> None:
 def vanish(mesh: Mesh, *regions: str) -> None:
     """Clients still reach them, so that the history would show a stale read there."""
     for region in regions:
-        mesh.run("cut", region)
+        mesh.tell("cut", region, "all")
     for region in regions:
-        mesh.run("heal", region, "ops")
+        mesh.tell("heal", region, "ops")
 
 
 def drop_large_packets(mesh: Mesh) -> None:
@@ -69,11 +69,11 @@ def pause(mesh: Mesh, seconds: float, is_machine: bool) -> None:
     """A paused machine does not even acknowledge packets."""
     end = time.monotonic() + seconds
     if is_machine:
-        mesh.run("cut", LEADER)
-    mesh.run("pause", LEADER)
+        mesh.tell("cut", LEADER, "all")
+    mesh.signal(LEADER, signal.SIGSTOP)
     time.sleep(max(0, end - time.monotonic()))
-    mesh.run("resume", LEADER)
-    mesh.heal()
+    mesh.signal(LEADER, signal.SIGCONT)
+    mesh.tell("heal", "all", "all")
 
 
 def restart(mesh: Mesh) -> None:
@@ -87,6 +87,7 @@ class Row(NamedTuple):
     target_s: float = math.inf
     rule_target_s: float | None = None  # None: the row is not run with a read rule
     down: tuple[str, ...] = ()
+    value_bytes: int = 16
     is_pinned: bool = False
     is_lan: bool = False
     is_harmless: bool = False  # it must cause no election
@@ -103,7 +104,7 @@ ROWS = {
                       is_pinned=True),
     "pinned-one-way": Row("Chicago's is cut one way, with a pinned leader",
                           lambda mesh: mesh.run("hole", LEADER, "ord"), 2, is_pinned=True),
-    "packets": Row("the leader's links drop large packets", drop_large_packets, 0.8),
+    "packets": Row("the leader's links drop large packets", drop_large_packets, 0.8, value_bytes=2000),
     "lan": Row("`kill -9` of the leader on a LAN", kill, 0.15, down=(LEADER,), is_lan=True),
     "loss": Row("all links lose 10 % for 20 s", lose_packets, is_harmless=True),
     "pause": Row("the leader's process pauses for 2.8 s", lambda mesh: pause(mesh, 2.8, False), is_harmless=True),
@@ -143,14 +144,16 @@ COLUMNS = {
 # ---- One cell -----------------------------------------------------------------------------------
 
 class Probes:
-    """Starts a put in each of the cities at every interval, until stop(). The read rule covers their keys."""
+    """Until stop(), starts puts at fixed intervals in each city that stays up. The read rule covers their keys."""
 
-    def __init__(self, regions: Regions, cities: list[str], interval_s: float) -> None:
+    def __init__(self, regions: Regions, row: Row) -> None:
+        cities = [city for city in ADDRESSES if city not in row.down]
+        self._value = b"v" * row.value_bytes
         self.acknowledged: dict[str, list[float]] = {city: [] for city in cities}
         self.failed_at: list[float] = []
         self._puts = {city: regions.clients[city].channel.unary_unary("/etcdserverpb.KV/Put") for city in cities}
         self._done = Event()
-        self._thread = Thread(target=self._run, args=(interval_s,), daemon=True)
+        self._thread = Thread(target=self._run, args=(0.02 if row.is_lan else 0.1,), daemon=True)
         self._thread.start()
 
     def _run(self, interval_s: float) -> None:
@@ -162,7 +165,7 @@ class Probes:
         def note(call: Any) -> None:
             (self.failed_at if call.exception() else self.acknowledged[city]).append(time.monotonic())
 
-        request = etcd_kv.PutRequest(key=f"config/{city}".encode(), value=VALUE)
+        request = etcd_kv.PutRequest(key=f"config/{city}".encode(), value=self._value)
         self._puts[city].future(request.SerializeToString(), timeout=TIMEOUT_S).add_done_callback(note)
 
     def all_write(self) -> bool:
@@ -202,7 +205,7 @@ def prepare(story: Story, row: Row, column: Column) -> Regions:
 
 
 def strike(regions: Regions, row: Row) -> Result:
-    probes = Probes(regions, [city for city in ADDRESSES if city not in row.down], 0.02 if row.is_lan else 0.1)
+    probes = Probes(regions, row)
     with contextlib.ExitStack() as stack:
         stack.callback(probes.stop)
         time.sleep(WARM_UP_S + regions.story.random.random())  # at any moment between two heartbeats

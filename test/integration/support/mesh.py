@@ -107,6 +107,15 @@ class Mesh(Group):
         expect(done.returncode == 0, *words, ":", done.stderr)
         return done.stdout
 
+    def tell(self, *words):
+        """A command of the emulator (test/mesh/command.h). The script would take too long for a timed fault."""
+        program = os.path.join(self.environment["PHALANX_BIN"], "phalanx-mesh")
+        subprocess.run([program, "tell", self.directory / "control", *words], check=True, stdout=subprocess.DEVNULL)
+
+    def signal(self, region, number):
+        """Likewise at once, to the region's node."""
+        os.killpg(int((self.directory / f"{region}.pid").read_text()), number)
+
     def end(self):
         for node in self:
             node.close()
