@@ -218,7 +218,8 @@ static const struct route *find_route(const char *path) {
 void cli_dashboard_editor_serve(struct cli_dashboard_editor *editor, struct http_exchange *exchange,
                                 const char *path) {
     const struct route *route = find_route(path);
-    char key[KEY_BYTES_MAX + 1];
+    char key[KEY_BYTES_MAX + 1], text[KV_MESSAGE_BYTES_MAX + 1];
+    struct bytes message;
     struct edit edit = {.editor = editor, .exchange = exchange};
     if (route == NULL) {
         http_respond_text(exchange, 405, "only GET and HEAD are allowed for this path\n");
@@ -229,8 +230,14 @@ void cli_dashboard_editor_serve(struct cli_dashboard_editor *editor, struct http
         http_respond_text(exchange, 400, "a write needs a key of 1 to 480 bytes, and a revision\n");
         return;
     }
+    if (!http_parameter(exchange, "message", text, sizeof text, &message)) {
+        http_respond_text(exchange, 400, "a message has at most 200 bytes\n");
+        return;
+    }
     CHECK(pthread_mutex_lock(&editor->mutex) == 0);
+    cli_caller_set_message(editor->caller, message);
     route->serve(&edit);
+    cli_caller_set_message(editor->caller, (struct bytes){0});
     CHECK(pthread_mutex_unlock(&editor->mutex) == 0);
 }
 

@@ -15,6 +15,8 @@
  * preview writes nothing. Its body has the changes with whole values, and their digest D. The
  * rollback has a conflict unless it finds the same changes. Both list the keys that will differ.
  *
+ * Each write may have the parameter message, which is what -m gives.
+ *
  * The status is 200 if the key was changed, and 409 after a conflict. Both have the
  * body {"revision": N}, the store's revision afterward. Other responses are a line of text. After
  * 504, the write may have been applied. */
