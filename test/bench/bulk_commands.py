@@ -1,11 +1,14 @@
-"""Every command that reads or writes many keys: its round trips, bytes, CPU time and peak memory, on a store and on
-one ten times as large. A cost that grows faster than the job, or a round trip for few items, shows as an outlier.
+"""Every command that reads or writes many keys: its round trips, bytes, CPU time and peak memory, on a store, on
+one ten times as large, and on the first beside a full history. A cost that grows faster than the job, or a round trip
+for few items, shows as an outlier.
 
 A store of scale 1 has, from the oldest to the newest:
 
     app/, copy/    100 settings each, which differ
+    variables/     100 variables of a .env file
     leased/        10 keys, each with its own lease
     busy/          20,000 versions of 1,000 keys
+    other/         only in a full history: 800,000 versions of 1,000 keys, which no command names
     data/          2,000 values of 100 bytes, and then 30 of 100 kB"""
 
 from __future__ import annotations
@@ -31,7 +34,13 @@ if TYPE_CHECKING:
     from bench import Results
     from servers import Programs, Server
 
-SCALES = 1, 10
+
+class Shape(NamedTuple):
+    scale: int
+    other_versions: int = 0
+
+
+SHAPES = {"small": Shape(1), "large": Shape(10), "full": Shape(1, 800_000)}
 ROUND_TRIP_MS = 10  # calls that are sent together must leave before the first response arrives
 LOG_ROUNDS, LOG_MS_MAX = 11, 100
 
@@ -50,10 +59,11 @@ class Cost(NamedTuple):
     cpu_ms: float
     peak_mb: float
     time_ms: float
+    server_cpu_ms: float
 
 
-def cost_of(command: list[str], links: Iterable[MeteredLink]) -> Cost:
-    began = time.monotonic()
+def cost_of(command: list[str], links: Iterable[MeteredLink], server: Server) -> Cost:
+    began, server_us = time.monotonic(), server.cpu_us()
     done = subprocess.run([sys.executable, "-S", "-c", LAUNCHER, *command], stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, check=False)
     time_ms = 1000 * (time.monotonic() - began)
@@ -61,7 +71,8 @@ def cost_of(command: list[str], links: Iterable[MeteredLink]) -> Cost:
         raise RuntimeError(f"{' '.join(command)} has failed: {done.stderr}")
     cpu_s, peak_kb = map(float, done.stdout.split())
     counts = [(link.round_trips, link.bytes / 1000) for link in links]
-    return Cost(*map(sum, zip(*counts, strict=True)), 1000 * cpu_s, peak_kb / 1024, time_ms)
+    return Cost(*map(sum, zip(*counts, strict=True)), 1000 * cpu_s, peak_kb / 1024, time_ms,
+                (server.cpu_us() - server_us) / 1000)
 
 
 class Store:
@@ -93,12 +104,12 @@ class Store:
             flags = ["-addr", link.address, "-timeout", "60s", *(["-source", source_link.address] if source else [])]
             command = [self.cli, *map(str, words)]
             at = command.index("--") if "--" in command else len(command)
-            return cost_of(command[:at] + flags + command[at:], [link, source_link])
+            return cost_of(command[:at] + flags + command[at:], [link, source_link], self.server)
 
     def etcdctl(self, *words: object) -> Cost:
         with self.link() as link:
             return cost_of(["etcdctl", "--endpoints", link.address, "--command-timeout", "60s", *map(str, words)],
-                           [link])
+                           [link], self.server)
 
     def file(self, name: str, lines: Iterable[str]) -> pathlib.Path:
         path = self.folder / name
@@ -112,14 +123,19 @@ class Store:
         return self.file("data", [*small, *large])
 
 
-def fill(store: Store) -> Iterator[tuple[str, Cost]]:
+def fill(store: Store, other_versions: int) -> Iterator[tuple[str, Cost]]:
     for number in range(100 * store.scale):
         store.file(f"app/setting_{number}", [f"{number:0100}"])
     yield "`push` of `app/`", store.phalanx("push", store.folder / "app", "app")
     store.run("import", text="".join(f"copy/setting_{number}\told\n" for number in range(100 * store.scale)))
+    variables = (f'VARIABLE_{number}="{number:0100}"\n' for number in range(100 * store.scale))
+    yield "`push` of a `.env` file", store.phalanx("push", store.file("variables", variables), "variables")
     leased = (f"leased/{number}\tup\tlease={number + 1:x} ttl=3600\n" for number in range(10 * store.scale))
     yield "`import` of `leased/`", store.phalanx("import", store.file("leased", leased))
     store.run("import", text="".join(f"busy/{number % 1000}\t{number}\n" for number in range(20_000 * store.scale)))
+    if other_versions > 0:
+        store.run("import", text="".join(f"other/{number % 1000}\t1\n" for number in range(other_versions)))
+        store.server.wait_until_idle()
     yield "`import` of `data/`", store.phalanx("import", store.data_file())
     store.server.wait_until_idle()
 
@@ -141,9 +157,14 @@ def read(store: Store, etcd: Store | None) -> Iterator[tuple[str, Cost]]:
     yield "`mirror data DIR -once`", store.phalanx("mirror", "data/", store.folder / "mirror", "-once")
     yield "`push` of `data/`, unchanged", store.phalanx("push", store.folder / "mirror", "data")
     yield "`env app`", store.phalanx("env", "app", "--", "true")
+    yield "`run app`", store.phalanx("run", "app", "-dir", store.folder / "run", "--", "true")
+    yield "`export variables -o env`", store.phalanx("export", "variables", "-o", "env")
+    yield "`push -check` of a `.env` file", store.phalanx("push", store.folder / "variables", "variables", "-check")
     yield "`diff app copy`", store.phalanx("diff", "app", "copy")
     yield "`log app -limit 20`", store.phalanx("log", "app", "-limit", 20)
     yield "`log app -limit 20 -diff`", store.phalanx("log", "app", "-limit", 20, "-diff")
+    yield "`log app -by nobody`", store.phalanx("log", "app", "-by", "nobody")
+    yield "`log app -after 1`", store.phalanx("log", "app", "-after", 1)
     yield "`log busy`", store.phalanx("log", "busy")
     yield "`history busy/1`", store.phalanx("history", "busy/1")
     yield "`snapshot save`", store.phalanx("snapshot", "save", store.folder / "snapshot")
@@ -159,6 +180,7 @@ def copy(store: Store, target: Store) -> Iterator[tuple[str, Cost]]:
 
 def write(store: Store, etcd: Store | None) -> Iterator[tuple[str, Cost]]:
     yield "`cp app copy`", store.phalanx("cp", "app", "copy")
+    yield "`hide copy`", store.phalanx("hide", "copy")
     yield "`mv copy moved`", store.phalanx("mv", "copy", "moved")
     revision = store.revision_of("delete", "-prefix", "leased/")
     yield "`undo` of `leased/`", store.phalanx("undo", "leased/", "-revisions", revision, "-yes")
@@ -188,26 +210,28 @@ def measure_log(store: Store, results: Results) -> None:
           f"(goal: under {LOG_MS_MAX}), {log_ms / get_ms:.1f} times as long as one `phalanx get`", flush=True)
 
 
-def costs_at(programs: Programs, results: Results, scale: int) -> dict[str, Cost]:
+def costs_at(programs: Programs, results: Results, label: str) -> dict[str, Cost]:
+    scale, other_versions = SHAPES[label]
     with contextlib.ExitStack() as stack:
-        store, target = (Store(programs, stack.enter_context(programs.phalanx(f"{name}-{scale}")), scale)
+        store, target = (Store(programs, stack.enter_context(programs.phalanx(f"{name}-{label}")), scale)
                          for name in ("bulk", "bulk-target"))
         etcd = None
         if programs.has_etcd():
-            etcd = Store(programs, stack.enter_context(programs.etcd(f"bulk-etcd-{scale}")), scale)
+            etcd = Store(programs, stack.enter_context(programs.etcd(f"bulk-etcd-{label}")), scale)
             etcd.run("import", str(etcd.data_file()))
-        costs = dict(fill(store))
-        if scale == SCALES[-1]:
+        costs = dict(fill(store, other_versions))
+        if label == "large":
             measure_log(store, results)
         return costs | dict(read(store, etcd)) | dict(copy(store, target)) | dict(write(store, etcd))
 
 
 def measure(programs: Programs, results: Results) -> None:
-    small, large = (costs_at(programs, results, scale) for scale in SCALES)
-    table = Table("bulk command, small / large store", "round trips", "traffic (kB)", "CPU time (ms)",
-                  "peak memory (MB)", f"time at a round trip of {ROUND_TRIP_MS} ms (ms)")
-    for name in small:
-        results.add("bulk-command", command=name, small=small[name]._asdict(), large=large[name]._asdict())
-        pairs = zip(small[name], large[name], strict=True)
-        table.add(name, *(" / ".join(f"{value:,.0f}" for value in pair) for pair in pairs))
+    costs = {label: costs_at(programs, results, label) for label in SHAPES}
+    table = Table("bulk command, small store / large store / full history", "round trips", "traffic (kB)",
+                  "CPU time (ms)", "peak memory (MB)", f"time at a round trip of {ROUND_TRIP_MS} ms (ms)",
+                  "server's CPU time (ms)")
+    for name in costs["small"]:
+        row = {label: costs[label][name] for label in SHAPES}
+        results.add("bulk-command", command=name, **{label: cost._asdict() for label, cost in row.items()})
+        table.add(name, *(" / ".join(f"{value:,.0f}" for value in cell) for cell in zip(*row.values(), strict=True)))
     table.publish()

@@ -23,6 +23,7 @@ struct history {
     size_t count;
     int64_t printed; /* the last revision; 0: none */
     bool begins_at_creation;
+    int64_t current; /* the revision of the key's current value; 0: it has none */
 };
 
 static void print(struct history *h, const struct kv_event *event, const struct kv_origin *origin) {
@@ -56,15 +57,28 @@ static void keep(void *context, const struct kv_event *event, const struct kv_or
 static bool keep_change(struct cli_past *past, const struct cli_change *change) {
     struct history *h = CONTAINER_OF(past, struct history, past);
     const struct kv_event *event = change->event;
+    bool has_later = event->item.mod_revision != h->current;
     if (cli_past_is_complete(past)) { /* nothing older will follow */
         print(h, event, change->origin);
-        return !ferror(stdout);
+        return has_later && !ferror(stdout);
     }
     int64_t last = h->count > 0 ? h->versions[h->count - 1].event.item.mod_revision : 0;
     if (event->has_previous && event->previous.mod_revision != last)
         keep(h, &(struct kv_event){.item = event->previous}, &(struct kv_origin){0});
     keep(h, event, change->origin);
-    return true;
+    return has_later;
+}
+
+/* The search can end at that revision, and spare the server the later changes of all other keys. */
+static enum cli_exit find_current(struct history *h) {
+    struct cli_past *past = &h->past;
+    const struct kv_request get = {.operation = KV_RANGE,
+                                   .range = {.span.key = past->prefix, .is_keys_only = true}};
+    struct kv_response response;
+    enum cli_exit end = cli_caller_etcd(past->caller, "history", &get, NULL, true, &response);
+    if (end == CLI_EXIT_OK && response.result.item_count > 0)
+        h->current = response.result.items->mod_revision;
+    return end;
 }
 
 /* Keeps the current version if it is older than the history. */
@@ -146,7 +160,10 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
     past->caller = caller;
     enum cli_exit end = cli_past_begin(past);
     if (end == CLI_EXIT_OK)
+        end = find_current(h);
+    if (end == CLI_EXIT_OK)
         end = cli_past_live(past, 1);
+    h->current = 0; /* the backup may be another cluster's, with other revisions */
     if (end == CLI_EXIT_OK && !cli_past_is_complete(past))
         end = print_compacted(h);
     return end == CLI_EXIT_OK ? conclude(h) : end;
