@@ -4,7 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define CHECK_TIMEOUT_MS 60000 /* by default. Unchecked files are in place meanwhile */
+/* The default, while unchecked files are in place or other hosts wait for their turn. */
+#define TIMEOUT_MS 60000
 
 /* ---- Reports --------------------------------------------------------------------------------- */
 
@@ -63,12 +64,15 @@ static enum cli_shell_end run(struct mirror *m, struct cli_shell shell, int64_t 
     return cli_shell_run(&shell);
 }
 
+static uint64_t timeout_ms(const struct mirror *m, bool is_limited) {
+    bool is_given = m->flags->given & CLI_FLAG_BIT(CLI_FLAG_EXEC_TIMEOUT);
+    return is_given ? m->flags->exec_timeout_ms : is_limited ? TIMEOUT_MS : 0;
+}
+
 enum cli_shell_end mirror_run_check(struct mirror *m, int64_t revision,
                                     struct cli_tail *ret_output) {
-    bool has_timeout = m->flags->given & CLI_FLAG_BIT(CLI_FLAG_EXEC_TIMEOUT);
     const struct cli_shell check = {.command = m->flags->check,
-                                    .timeout_ms =
-                                        has_timeout ? m->flags->exec_timeout_ms : CHECK_TIMEOUT_MS,
+                                    .timeout_ms = timeout_ms(m, true),
                                     .ret_tail = ret_output};
     return run(m, check, revision);
 }
@@ -76,7 +80,7 @@ enum cli_shell_end mirror_run_check(struct mirror *m, int64_t revision,
 /* Only a report needs the output. Otherwise the command keeps the CLI's own stdout and stderr. */
 bool mirror_run_exec(struct mirror *m, int64_t revision, struct cli_tail *ret_output) {
     const struct cli_shell exec = {.command = m->flags->exec,
-                                   .timeout_ms = m->flags->exec_timeout_ms,
+                                   .timeout_ms = timeout_ms(m, m->flags->is_rolling),
                                    .ret_tail = m->flags->reports ? ret_output : NULL};
     return run(m, exec, revision) == CLI_SHELL_SUCCEEDED;
 }

@@ -105,7 +105,7 @@ static void *take_signals(void *context) {
         if (has_signal)
             take_signal(p, &info);
         if (p->job != NULL && (!p->is_supervised || is_stopping(p)) && cli_job_has_ended(p->job))
-            (void)finish_job(p);
+            leave(p, finish_job(p));
         pthread_mutex_unlock(&p->lock);
     }
     return NULL;
