@@ -217,6 +217,7 @@ sim: build ## simulate 10,000 seeded clusters with crashes, partitions and disk 
 	  'bootstrap-sim --etcd --seeds $(SEEDS)' \
 	  'bootstrap-sim --runbooks --seeds $(SEEDS)' \
 	  'admission-sim 1 2000' \
+	  'turns-sim 1 100000' \
 	  'members-sim --seeds $(SEEDS)' \
 	  'members-sim --links --seeds $(SEEDS)' \
 	  'members-sim --lag --seeds $(SEEDS)' \

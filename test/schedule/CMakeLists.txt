@@ -11,11 +11,11 @@ set(waiting backup_upkeep cli_events cli_fleet cli_return cluster_disk copies cp
   readiness rebuild restore_cluster space_alerts stream_permissions tokens)
 
 # The long tests, longest first, so that none of them runs alone at the end.
-set(long planted crash mesh examples sim cli_return repair_space dashboard dashboard_cluster divergence detour
+set(long planted crash cli_turns mesh examples sim cli_return repair_space dashboard dashboard_cluster divergence detour
   cli_events undo backup first_mistakes cli cli_job large_read backup_upkeep tokens discovery
   restore_cluster monitor docs lineage cli_outage harmless_faults credentials_table damage partition
   membership cli_cluster cli_mirror_safety stream_permissions ok_to_stop stress lost_cluster hostile
-  dashboard_mirrors cli_mirrors_behind clients rude_client rebuild laptop package soak)
+  dashboard_mirrors cli_run cli_mirrors_behind clients rude_client rebuild laptop package soak)
 list(REVERSE long)
 
 # TEST_PROGRAMS names a folder with the programs of another build, for the tests with real processes.
