@@ -19,6 +19,9 @@ function since({ lock, position, at_ms: queuedMs }) {
 
 export const clientOf = ({ user, address }) => [visible(user), address].filter(Boolean).join(' from ');
 
+/** @type {(version: {message?: string}) => ?HTMLElement} */
+export const createMessage = ({ message }) => (message ? element('q', { class: 'message' }, visible(message)) : null);
+
 const LOCK_COLUMNS = [
   { name: 'lock', head: 'lock', cell: ({ lock }) => nameOfHex(lock.key_hex) },
   { name: 'place', head: 'position', cell: ({ lock, position, granted_ttl_s: ttlS }) => (position === 0 ? { text: ttlS > 0 ? 'holder' : 'possible holder', mark: '\u25cf', tone: 'good' } : `${position} of ${lock.waiting}`) },

@@ -3,7 +3,7 @@
 import { loadComparison } from './comparison.js';
 import { byId, element, keep, setText } from './dom.js';
 import { count, iso } from './format.js';
-import { clientOf } from './locks.js';
+import { clientOf, createMessage } from './locks.js';
 import { keyCell, percentEncoded } from './names.js';
 import { ABSENT, fetchBody } from './requests.js';
 import { createHiddenNote, deletionOf } from './versions.js';
@@ -75,6 +75,7 @@ function createRevision({ revision, changes, restCount }, { rollBack, showRest }
     element('span', {}, total > 1 ? `${count(total)} keys` : ''),
     element('time', {}, iso(first.at_ms) || 'time unknown'),
     element('span', {}, clientOf(first)),
+    createMessage(first),
     createButton({ class: 'for-editing' }, 'Roll back to before this\u2026', rollBack),
   );
   return element('li', {}, head, element('div'), createButton({}, '', showRest));

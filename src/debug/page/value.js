@@ -5,7 +5,7 @@ import { byId, element, setAttributes, setText } from './dom.js';
 import { formatOf, isBinary, obstacleOf, textOfValue } from './draft.js';
 import { bytes, dayAndClock } from './format.js';
 import { indentedJson, isJson, jsonPartsOf } from './json.js';
-import { clientOf } from './locks.js';
+import { clientOf, createMessage } from './locks.js';
 import { keyArgument, visible } from './names.js';
 import { ABSENT, versionUrl } from './requests.js';
 
@@ -29,6 +29,7 @@ function factsOf(version, format, hasJson) {
     [kind, format.isCrlf && 'CRLF', format.hasBom && 'BOM', bytes(version.value_bytes)].filter(Boolean).join(', '),
     `revision ${version.revision}`,
     version.at_ms && `${dayAndClock(version.at_ms)}${client && ` by ${client}`}`,
+    createMessage(version),
     lease && `lease ${lease}`,
   ].filter(Boolean).map((fact) => element('span', {}, fact));
 }

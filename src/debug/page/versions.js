@@ -5,7 +5,7 @@ import { fetchWhole, loadComparison } from './comparison.js';
 import { byId, element, keep, setAttributes, setText } from './dom.js';
 import { isBinary } from './draft.js';
 import { bytes, iso } from './format.js';
-import { clientOf } from './locks.js';
+import { clientOf, createMessage } from './locks.js';
 import { keyArgument, keyLink, percentEncoded } from './names.js';
 
 const DELETIONS = { 'lease-expired': 'deleted: lease expired', 'lease-revoked': 'deleted: lease revoked' };
@@ -59,6 +59,7 @@ function createVersion({ version, older, hex }, restore) {
     element('span', { 'data-tone': version.deleted ? 'warn' : null }, actionOf(version)),
     element('time', {}, iso(version.at_ms) || 'time unknown'),
     element('span', {}, clientOf(version)),
+    createMessage(version),
     hasValue ? element('span', { class: 'dim' }, bytes(version.value_bytes)) : null,
     ...(canRestore ? createRestoreButton(() => restore(version)) : []),
   );
