@@ -131,6 +131,8 @@ function drawDraft(draft) {
   if (hasField) byId('editor-text').rows = Math.min(Math.max(draft.text.split('\n').length + 1, 6), 24);
   byId('editor-indent-label').hidden = !hasField || !draft.jsonStyle;
   byId('editor-indent').checked = Boolean(draft.format?.jsonStyle);
+  byId('editor-message-label').hidden = !isDecisive;
+  if (byId('editor-message').value !== (draft.message ?? '')) byId('editor-message').value = draft.message ?? '';
   drawDiff(byId('editor-diff'), hexOf(draft), draft.base, isDecisive ? targetOf(draft) : null);
   setText(byId('editor-problem'), draft.problem || warning);
   setText(byId('editor-hint'), hintOf(draft));
@@ -186,7 +188,7 @@ export function createEditor(access, { changed, saved, discarded, visit }) {
 
   // Someone who is typing keeps the focus, so that their next keys press no button.
   function showConflict() {
-    if (!document.activeElement.matches('#editor-text, #editor-name')) byId('conflict').focus({ preventScroll: true });
+    if (!document.activeElement.matches('#editor-text, #editor-name, #editor-message')) byId('conflict').focus({ preventScroll: true });
     byId('conflict').scrollIntoView({ block: 'nearest' });
   }
 
@@ -221,14 +223,14 @@ export function createEditor(access, { changed, saved, discarded, visit }) {
     const [hex, target] = [hexOf(draft), targetOf(draft)];
     step({ isSaving: true, wasSent: true });
     try {
-      const { isConflict, revision } = await sendChange({ hex, base: draft.base, target });
+      const { isConflict, revision } = await sendChange({ hex, base: draft.base, target, message: draft.message });
       if (isConflict) {
         const body = await fetchVersionAfter(hex, revision);
         draft.problem = 'Nothing was written, because the key has changed. This node cannot show that change yet.';
         if (body) compare(draft, body.version ?? ABSENT);
       } else {
         const { deleted, value, value_bytes: size } = target;
-        finish(draft, { revision, deleted, value, value_bytes: size, lease: draft.base.deleted ? target.lease : draft.base.lease, is_lock: !deleted && draft.base.is_lock }, true);
+        finish(draft, { revision, deleted, value, value_bytes: size, message: draft.message, lease: draft.base.deleted ? target.lease : draft.base.lease, is_lock: !deleted && draft.base.is_lock }, true);
       }
     } catch (error) {
       draft.problem = `${describeFailure(error)}${isTyped(draft) ? ' Your draft is kept.' : ''}`;
@@ -303,6 +305,7 @@ export function createEditor(access, { changed, saved, discarded, visit }) {
 
   byId('editor-text').addEventListener('input', ({ target }) => type({ text: target.value }));
   byId('editor-name').addEventListener('input', ({ target }) => current()?.hex === undefined && type({ name: target.value, base: ABSENT, theirs: null }));
+  byId('editor-message').addEventListener('input', ({ target }) => current() && Object.assign(current(), { message: target.value }));
   byId('editor').addEventListener('beforeinput', (event) => event.target.checkVisibility() || event.preventDefault());
   byId('editor-name').addEventListener('keydown', (event) => {
     if (event.key !== 'Enter' || event.isComposing) return;

@@ -86,7 +86,7 @@ export function createOutcome(undone) {
       } else {
         const lock = before.is_lock && after.deleted ? ' If others wait for this lock, the key is now behind them.' : '';
         sayOfKey(hex, 'Undid the change of', ` in revision ${revision}.${lock}`);
-        undone(hex, { ...before, revision, at_ms: null });
+        undone(hex, { ...before, revision, at_ms: null, message: '' });
       }
     } catch ({ message, isInDoubt: isNowInDoubt }) {
       const isInDoubt = wasInDoubt || isNowInDoubt;

@@ -135,7 +135,8 @@ export function createRollback(done) {
     if (rollback.isSaving || !rollback.plan?.changes.length) return;
     Object.assign(rollback, { isSaving: true, problem: '' });
     draw();
-    const { isConflict, revision, differing, error } = await sendRollback(rollback.goal, rollback.plan.digest).catch((error) => ({ error }));
+    const message = byId('rollback-message').value;
+    const { isConflict, revision, differing, error } = await sendRollback(rollback.goal, rollback.plan.digest, message).catch((error) => ({ error }));
     rollback.isSaving = false;
     if (!error && !isConflict) {
       end();
@@ -165,6 +166,7 @@ export function createRollback(done) {
     /** @param {Goal} goal */
     begin(goal) {
       current = { goal, isSaving: false, isInDoubt: false, opener: document.activeElement };
+      byId('rollback-message').value = '';
       review(current);
     },
     // A commit in flight stays on the screen, so that its result is seen.
