@@ -184,7 +184,7 @@ void rpc__link_take_message(struct rpc_link *link, grpc_byte_buffer *body) {
     struct packet *packet = packet_new(link, body);
     atomic_fetch_add_explicit(&link->received_bytes, GRPC_SLICE_LENGTH(packet->body),
                               memory_order_relaxed);
-    if (rpc__packet_is_corrupt(rpc__slice_bytes(&packet->body))) {
+    if (rpc__packet_is_corrupt(rpc__slice_bytes(&packet->body), atomic_load(&link->is_known))) {
         refuse_corrupt(link);
     } else if (GRPC_SLICE_LENGTH(packet->body) > LARGE_MESSAGE_BYTES_MAX || !take_frames(packet)) {
         log_every(1000, LOG_LEVEL_WARN, "a peer sent a malformed message",

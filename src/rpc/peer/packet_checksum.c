@@ -26,9 +26,9 @@ void rpc__packet_checksum_fill(grpc_slice_buffer *slices) {
     wire_put_u32(&w, crc);
 }
 
-bool rpc__packet_is_corrupt(struct bytes body) {
+bool rpc__packet_is_corrupt(struct bytes body, bool needs_checksum) {
     if (body.len < FIELD_BYTES || body.data[0] != CHECKSUM_TAG)
-        return false;
+        return needs_checksum;
     return !rpc__checksum_matches(bytes_of(body.data + 1, sizeof(uint32_t)),
                                   bytes_of(body.data + FIELD_BYTES, body.len - FIELD_BYTES));
 }

@@ -12,7 +12,8 @@
 void rpc__packet_checksum_reserve(grpc_slice_buffer *slices);
 void rpc__packet_checksum_fill(grpc_slice_buffer *slices);
 
-/* False also for a message without a checksum. */
-bool rpc__packet_is_corrupt(struct bytes body);
+/* A message before the hello needs no checksum, so that a node of any version learns why it is
+ * refused. Afterward, a missing one means that the first byte is corrupt. */
+bool rpc__packet_is_corrupt(struct bytes body, bool needs_checksum);
 
 #endif

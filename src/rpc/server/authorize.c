@@ -243,10 +243,13 @@ static bool refuse_if_large(struct rpc_call *call) {
     return true;
 }
 
-/* The member that forwarded the request sends it again. */
+/* The member that forwarded the request sends it again. A node's own request for a transfer of
+ * leadership has no checksum. */
 static bool refuse_if_corrupt(struct rpc_call *call) {
     struct bytes checksum = rpc__checksum_find(&call->metadata);
-    if (checksum.data == NULL || rpc__checksum_matches(checksum, rpc__call_body(call)))
+    bool is_checked = checksum.data != NULL || (!(call->method->flags & RPC__FORWARDED_AS_CALL) &&
+                                                rpc__is_from_member(call));
+    if (!is_checked || rpc__checksum_matches(checksum, rpc__call_body(call)))
         return false;
     char address[NODE_CLIENT_BYTES_MAX];
     rpc__call_address(call, address);

@@ -25,7 +25,7 @@ static size_t copy_certificate_name(const struct rpc_call *call,
                : rpc__call_certificate_name(call, ret_name, KEY_BYTES_MAX);
 }
 
-static bool is_from_member(const struct rpc_call *call) {
+bool rpc__is_from_member(const struct rpc_call *call) {
     struct bytes ticket = rpc__metadata_find(&call->metadata, RPC__TICKET);
     return ticket.len > 0 &&
            rpc__linked_nodes_have_ticket(&call->queue->server->linked_nodes, ticket);
@@ -35,7 +35,7 @@ void rpc__sender_find(struct rpc_call *call) {
     uint8_t name[KEY_BYTES_MAX];
     if (call->grpc == NULL)
         return;
-    if (is_from_member(call)) {
+    if (rpc__is_from_member(call)) {
         rpc__sender_take(call, rpc__metadata_find(&call->metadata, RPC__SENDER));
         return;
     }

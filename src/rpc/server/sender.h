@@ -15,6 +15,9 @@ struct rpc_call;
  * nothing for a call inside the server. Queue's thread. */
 void rpc__sender_find(struct rpc_call *call);
 
+/* Whether a call of its own has the ticket of a member that is linked to this node. */
+bool rpc__is_from_member(const struct rpc_call *call);
+
 /* What a node says of the sender when it forwards a call; empty for a read. Borrows `memory`. */
 #define RPC__SENDER_BYTES_MAX (4 + IP_V6_BYTES + KEY_BYTES_MAX + KV_MESSAGE_BYTES_MAX)
 struct bytes rpc__sender_encode(const struct rpc_call *call,

@@ -168,6 +168,22 @@ static void takes_a_message_only_if_its_checksum_matches(void **state) {
     assert_int_equal(peer_link(&b, 1)->hello_count, 1);
 }
 
+static void needs_a_checksum_after_the_hello(void **state) {
+    (void)state;
+    peer_be_silent(&b);
+    struct raw_client *client = raw_client_new(b.port);
+    struct raw_stream *stream = raw_stream_open(client, RPC__EXCHANGE_PATH);
+    struct raw_outcome outcome;
+    write_hello(stream, RPC_PROTOCOL_VERSION);
+    write_hello(stream, RPC_PROTOCOL_VERSION);
+    raw_stream_close_writes(stream);
+    raw_stream_finish(stream, &outcome);
+    raw_client_free(client);
+    assert_int_equal(outcome.code, GRPC_STATUS_DATA_LOSS);
+    PEER_WAIT(&b, b.down_count == 1);
+    assert_int_equal(peer_link(&b, 0)->hello_count, 1);
+}
+
 static void hears_a_refusal_before_the_end(void **state) {
     (void)state;
     peer_be_silent(&b);
@@ -522,6 +538,7 @@ int main(void) {
         TEST(cuts_off_who_does_not_begin_with_hello),
         TEST(tells_who_speaks_another_version),
         TEST(takes_a_message_only_if_its_checksum_matches),
+        TEST(needs_a_checksum_after_the_hello),
         TEST(hears_a_refusal_before_the_end),
         TEST(ends_a_stream_of_nonsense),
         TEST(ignores_frames_of_later_kinds),
