@@ -76,10 +76,10 @@ static void report_replaced(struct lifecycle *l, const struct lifecycle_survey *
 
 /* ---- Clusters that still write --------------------------------------------------------------- */
 
-/* A sealed cluster accepts no writes, unless it runs 2.3. Without an automatic restore, clusters
- * with different derived labels may share an archive. */
+/* A sealed cluster accepts no writes. Without an automatic restore, clusters with different
+ * derived labels may share an archive. */
 static bool is_rival(const struct lifecycle *l, const struct node_archived *cluster) {
-    if (cluster->seal != 0 && cluster->has_facts)
+    if (cluster->seal != 0)
         return false;
     return lifecycle__restores_unasked(l) || cluster->facts.label == l->status.facts.label ||
            cluster->facts.source.cluster_id == l->status.cluster_id ||
@@ -91,7 +91,7 @@ static bool is_neighbor(const struct lifecycle *l, const struct lifecycle_survey
     uint64_t id = cluster->activity.cluster_id;
     return id != l->status.cluster_id && !lifecycle__is_trace(cluster) &&
            lifecycle__fit(l, survey, cluster) == LIFECYCLE_FIT_SAME &&
-           (cluster->seal == 0 || !cluster->has_facts || id == l->standing.source.cluster_id);
+           (cluster->seal == 0 || id == l->standing.source.cluster_id);
 }
 
 static struct lifecycle_neighbor follow(struct lifecycle *l, const struct node_archived *cluster) {

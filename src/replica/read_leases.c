@@ -38,7 +38,7 @@ static bool needs_newest_revision(const struct replica *r, const struct kv_reque
 static bool is_allowed(const struct replica *r, const struct kv_request *request,
                        raft_index *ret_index) {
     const struct local_reads *reads = &r->local_reads;
-    /* A leader of 2.10 also grants leases for keys without a rule. */
+    /* Only keys under a read rule are read under a lease, whatever the leader has granted. */
     raft_sets sets = raft_readable(r->raft, reads->division, r->now_ms) & reads->leased_sets;
     raft_index index;
     if (!local_reads_allow(reads, request, sets, &index))

@@ -62,7 +62,7 @@ static void a_sealed_or_foreign_cluster_is_no_rival(void **state) {
     given_two_clusters();
     other->seal = 1;
     other->has_facts = false;
-    assert_true(is_rival_when_it_writes()); /* 2.3 ignores seals */
+    assert_false(is_rival_when_it_writes());
     other->has_data = false;
     assert_false(is_rival_when_it_writes());
     other->has_facts = true;
