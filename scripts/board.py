@@ -154,8 +154,9 @@ ROWS = {
         chart("Clock skew from Prometheus", "s", {
             "{{instance}}": "abs(phalanx_clock_seconds - timestamp(phalanx_clock_seconds))",
         }, "PhalanxClocks", limit=LIMITS["CLOCK_S"], width=6),
-        states("Connections", "phalanx_raft_peer_connected", "{{instance}} to {{peer}}",
-               {"0": ("broken", "red"), "1": ("connected", "green")}, "PhalanxVoterAway, PhalanxLinkBroken"),
+        states("Connections", "phalanx_raft_peer_connected + phalanx_raft_peer_detour", "{{instance}} to {{peer}}",
+               {"0": ("broken", "red"), "1": ("connected", "green"), "2": ("detour", "orange")},
+               "PhalanxVoterAway, PhalanxLinkBroken"),
         chart("Memory", "bytes", {"{{instance}}": "process_resident_memory_bytes"}, width=6),
         chart("CPU", "none", {"{{instance}}": rate("process_cpu_seconds_total")},
               "In cores.", width=6),

@@ -59,7 +59,8 @@
  * - `mesh` are all members and this node, itself first, each with what it last said of itself;
  *   `age_ms` is how long ago. Of who was not heard since this node's start `age_ms` is null and
  *   everything after it is missing. `rtt_ms` has, by name, its round trips to the others: rows of
- *   the matrix; null without a connection.
+ *   the matrix; null without a direct connection. `detours` has, by name, the relay to each member
+ *   whose link is broken, and is missing if there is none.
  * - `cpu_cores`: processor time in the last second; 1.000 is one core all the time. The disk is
  *   that of the data directory; `disk_full_in_ms` is when it will be full at the rate of the last
  *   minutes, and null while it does not fill up. `certificates_end_ms`: when the first certificate

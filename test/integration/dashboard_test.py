@@ -361,6 +361,21 @@ def the_row_of_a_node_cut_off_says_so(story):
 
 
 @test
+def the_map_shows_a_detour_and_calls_nobody_unreachable(story):
+    cluster = start(story, 3)
+    leader = cluster.wait_until_all_follow()
+    expect(story.cli("leader", "off", "-addr", leader.address, "-timeout", "60s").status == 0)
+    away, relay = cluster.others(leader)
+    browser = look_at(story, away)
+    cluster.cut([leader], [away])
+    browser.wait("document.querySelector('#topology .edge.is-detour title')"
+                 f"?.textContent.includes('detour through {relay.name}')", "the detour")
+    wait_for_link(browser, leader.name, "ok")
+    browser.wait("!document.querySelector('#topology .edge.is-lost')", "no lost edge")
+    expect_quiet(browser)
+
+
+@test
 def it_goes_grey_without_its_node_and_recovers(story):
     cluster = start(story, 3)
     leader = cluster.wait_until_all_follow()

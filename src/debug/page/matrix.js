@@ -2,7 +2,7 @@
 
 import { byId, element, keep, setAttributes, setText } from './dom.js';
 import { UNKNOWN, ago, number } from './format.js';
-import { SILENT_MS } from './model.js';
+import { SILENT_MS, relayOf } from './model.js';
 
 const NAME_LENGTH_MAX = 8;
 
@@ -12,6 +12,8 @@ function cellOf(from, to) {
   const isOld = !from.self && from.age_ms > SILENT_MS;
   const title = isOld ? `${from.id} reported this ${ago(from.age_ms)} ago` : `${from.id} to ${to.id}`;
   const value = from.rtt_ms[to.id];
+  const relay = value === null && relayOf(from, to);
+  if (relay) return { text: '\u21b7', label: `detour through ${relay}`, tone: 'bad', title: `${title}: detour through ${relay}` };
   if (value === null) return { text: '\u2715', label: 'unreachable', tone: isOld ? 'old' : 'bad', title };
   return { text: number(value), tone: isOld || value === undefined ? 'old' : null, title };
 }

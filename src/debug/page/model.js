@@ -15,6 +15,7 @@ export const LINKS = {
   self: { word: 'this node', mark: '\u25c6', tone: 'good' },
   ok: { word: 'connected', mark: '\u25cf', tone: 'good' },
   silent: { word: 'not reporting', mark: '\u25d0', tone: 'warn' },
+  detour: { word: 'link broken', mark: '\u21b7', tone: 'warn' },
   lost: { word: 'unreachable', mark: '\u2715', tone: 'bad' },
 };
 
@@ -70,10 +71,14 @@ function roundTrip(a, b) {
   return measured.reduce((sum, value) => sum + value, 0) / measured.length;
 }
 
+// The member that relays between two nodes whose link is broken; undefined if there is none.
+export const relayOf = (a, b) => (a.isUp && b.isUp ? a.detours?.[b.id] ?? b.detours?.[a.id] : undefined);
+
 function edgeOf(a, b) {
   const rttMs = roundTrip(a, b);
-  const link = { undefined: 'silent', null: 'lost' }[String(rttMs)] ?? 'ok';
-  return { key: `${a.id}\n${b.id}`, a, b, rttMs, link, isLeaders: a.isLeader || b.isLeader };
+  const relay = relayOf(a, b);
+  const link = relay ? 'detour' : { undefined: 'silent', null: 'lost' }[String(rttMs)] ?? 'ok';
+  return { key: `${a.id}\n${b.id}`, a, b, rttMs, link, relay, isLeaders: a.isLeader || b.isLeader };
 }
 
 function edgesOf(nodes) {

@@ -79,14 +79,14 @@ function updateEdge(group, edge, layout, before) {
   ];
   const told = edge.link === 'ok' ? milliseconds(edge.rttMs) : LINKS[edge.link].word;
   setAttributes(group, { class: classes.filter(Boolean).join(' ') });
-  setText(title, `${a.id} \u2194 ${b.id}: ${told}`);
-  setAttributes(line, { d: path });
+  setText(title, `${a.id} \u2194 ${b.id}: ${told}${edge.relay ? `, detour through ${edge.relay}` : ''}`);
+  setAttributes(line, { d: path, 'stroke-dasharray': edge.relay ? '10 4 2 4' : null });
   setAttributes(pulse, { d: path });
 }
 
 function labelEdge(label, edge, layout, shelf) {
   const [from, to] = [edge.a, edge.b].map((node) => layout.points.get(node.identity));
-  const text = edge.link === 'ok' ? number(edge.rttMs) : '';
+  const text = { ok: number(edge.rttMs), detour: `via ${edge.relay}` }[edge.link] ?? '';
   const spots = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8].map(curve(from, to, layout.onMap).at);
   const spot = text ? shelf.find(spots, text.length + 1) : null;
   setAttributes(label, { class: edge.isLeaders ? 'rtt is-leaders' : 'rtt' });
@@ -97,7 +97,7 @@ function labelEdge(label, edge, layout, shelf) {
 // ---- All of it
 
 function describe({ nodes, edges, status }) {
-  const lost = edges.filter((edge) => edge.link === 'lost').length;
+  const lost = edges.filter((edge) => edge.link === 'lost' || edge.link === 'detour').length;
   const leader = status.leader_id ? `leader ${status.leader_id}` : 'no leader';
   return `${nodes.length} nodes, ${leader}, ${lost} connections lost`;
 }
