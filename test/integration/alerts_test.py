@@ -67,6 +67,8 @@ def shortages_raise_alerts_but_normal_use_does_not(story):
             ({"phalanx_cpu_throttled_period_seconds_total": "0+20x20", "phalanx_cpu_steal_seconds_total": "0+9x20"},),
             ({"phalanx_disk_copy_missing_bytes": "9x20"}, "NoRepairSpace"),
             ({"phalanx_snapshot_lacks_space": "1x20"}, "SnapshotNoSpace"),
+            ({'phalanx_raft_peer_detour,peer="b"': "1x20"}, "LinkBroken"),
+            ({'phalanx_raft_peer_detour,peer="b"': "0x20"},),
             ({free: "900-10x20", reclaimable: "0+10x20"},),
             ({free: "900-10x20", reclaimable: "0+5x20"}, "DiskFills")):
         expect_alerts(story, [node('job="kv"', {**LEADS, **values})], 'job="kv"', *names)
