@@ -17,6 +17,10 @@ enum cli_exit cli_hidings_read(struct cli_hidings *h) {
 static void attempt_store(void *hiding, struct rpc_client *client, uint64_t timeout_ms,
                           struct rpc_outcome *ret_outcome) {
     rpc_client_hide(client, *(struct hiding *)hiding, timeout_ms, ret_outcome);
+    if (ret_outcome->code == RPC_UNIMPLEMENTED) /* by this server, or by its leader */
+        *ret_outcome = (struct rpc_outcome){.code = RPC_FAILED_PRECONDITION,
+                                            .is_not_applied = true,
+                                            .detail = HIDING_OLDER_MEMBER_TEXT};
 }
 
 static enum cli_exit refuse(const struct cli_hidings *h, const char *reason) {
