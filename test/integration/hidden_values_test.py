@@ -7,7 +7,9 @@ import re
 import urllib.parse
 
 from support import expect, keyed, main, test
+from support.browser import find_browser
 from support.client import CallFailed
+from support.data_tab import DataTab, start_dashboard
 from support.proto import cluster, etcd_kv, inspect
 from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE
 from support.team import Team
@@ -148,6 +150,24 @@ def a_large_revision_is_streamed_without_its_hidden_values(story):
         expect(watch.next().created)
         expect([event.HasField("prev_kv") for event in watch.next(60).events] == [has_previous] * 12)
         watch.end()
+
+
+@test
+def the_dashboard_says_hidden(story):
+    find_browser()
+    team = Team(story)
+    for value in "tulip42", "replaced":
+        put(team, "shop/pw", value)
+    team.invite("ann", "-write", "shop")
+    ca, cert, key = map(str, team.issue_files("ann"))
+    command = start_dashboard(story, team.nodes[0].address, "-tls-ca", ca, "-tls-cert", cert, "-tls-key", key)
+    tab = DataTab(story, command.url)
+    tab.see("#revisions", "The values are hidden from this user.")
+    tab.select("shop/pw")
+    tab.see("#versions", "The value is hidden from this user.")
+    tab.see("#value-text", "replaced")
+    expect("tulip42" not in tab.evaluate("document.body.textContent"))
+    tab.expect_quiet()
 
 
 # ---- A model of who may see which version
