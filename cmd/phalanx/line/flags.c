@@ -225,8 +225,13 @@ static const char *set_before(struct cli_flags *flags, const char *text) {
     return parse_past(text, &flags->before_at_ms);
 }
 
+/* A date stands for its beginning in UTC, as `log` prints times. Other flags select one state, and
+ * so need the exact time. */
 static const char *set_since(struct cli_flags *flags, const char *text) {
-    return parse_past(text, &flags->since_at_ms);
+    char midnight[sizeof "2026-05-01T00:00:00Z"];
+    bool is_date = strlen(text) == strlen("2026-05-01") && text[4] == '-';
+    (void)snprintf(midnight, sizeof midnight, "%.10sT00:00:00Z", text);
+    return parse_past(is_date ? midnight : text, &flags->since_at_ms);
 }
 
 static const char *add_path_grant(struct cli_flags *flags, struct cli_path_grant grant) {
@@ -490,7 +495,7 @@ static const struct {
     [CLI_FLAG_EDIT] = {{"edit", NULL, NULL, "let the Data tab create, edit and delete keys"},
                        SWITCH(is_editing)},
     [CLI_FLAG_SINCE] = {{"since", "TIME", NULL,
-                         "only from this time on: RFC 3339, or like 1h or \"10m ago\""},
+                         "only from this time on: a date in UTC, RFC 3339, or like 1h"},
                         .set = set_since},
     [CLI_FLAG_AFTER] = {{"after", "REV", NULL,
                          "only after this revision; exit with 6 if some are lost"},
