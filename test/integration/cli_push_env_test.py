@@ -4,6 +4,7 @@
 import string
 
 from support import expect, main, test
+from support.background import Background
 from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE, Shell
 from support.team import Person, Team
 
@@ -49,6 +50,26 @@ def a_refusal_names_the_line_and_shows_nothing_of_the_file(story):
     sh.fails(ERROR, "push", "-", "shop", "-delete", stdin=b"# nothing\n", says=["sets no variable"])
     sh.fails(ERROR, "push", "/dev/zero", "shop", says=["line 1: has a zero byte"])
     sh.fails(NOT_FOUND, "export", "shop")
+
+
+@test
+def delete_spares_the_keys_that_no_file_could_set(story):
+    sh, _ = start(story)
+    for key in "DB", "DB/PASSWORD", "OLD", "logo-1", "secrets/TOKEN":
+        sh.ok("put", f"shop/{key}", "1")
+    expect(b"4 keys are not in the file" in sh.ok("push", "-", "shop", stdin=b"DB=2\n"))
+    expect(sh.ok("push", "-", "shop/", "-delete", stdin=b"DB=2\n").startswith(b"delete\tshop/OLD\nrevision"))
+    expect(stored(sh, "shop") == {"DB": "2", "DB/PASSWORD": "1", "logo-1": "1", "secrets/TOKEN": "1"})
+
+
+@test
+def wait_confirms_the_variables_as_a_mirror_writes_them(story):
+    sh, _ = start(story)
+    for key in "shop/OLD", "shop/spared/key":
+        sh.ok("put", key, "1")
+    Background(story, sh.address, "mirror", "shop/", "etc", "-report", "-hostname", "web-1")
+    status, out, err = sh("push", "-", "shop", "-delete", "-wait", "1m", "-hosts", "web-1", stdin=b"A=1\n")
+    expect(status == OK and (story.directory / "etc/A").read_text() == "1", out, err)
 
 
 @test

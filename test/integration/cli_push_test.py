@@ -393,5 +393,18 @@ def a_split_push_that_stops_midway_says_so(story):
     expect(len(changes(sh.json(*push))) == 2)
 
 
+@test
+def a_target_too_large_for_one_guard_is_written_and_then_checked(story):
+    sh, file = start(story)
+    file.write_text("".join(f"V{n}=1\n" for n in range(270_000)))  # more than one transaction may visit
+    sh.ok("push", str(file), "app", "-split", "-timeout", "60s")
+    sh.ok("put", "app/V0", "theirs")
+    relay = Relay(story, sh.address, "Txn")
+    relay.interfere = lambda send, _: (sh.ok("put", "app/V1", "theirs"), send())[1]
+    push = "push", str(file), "app", "-timeout", "60s"
+    sh.fails(ERROR, *push, "-addr", relay.address, says=["another client has changed app/", "is stored"])
+    expect(changes(sh.json(*push)) == ["update app/V1"])
+
+
 if __name__ == "__main__":
     main()

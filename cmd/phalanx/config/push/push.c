@@ -5,6 +5,7 @@
 #include "phalanx/config/push/files.h"
 #include "phalanx/config/push/git.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/dotenv/dotenv.h"
 #include "phalanx/shared/folder/habit.h"
 
 #include <stdlib.h>
@@ -115,6 +116,7 @@ enum cli_exit cli_run_push(const struct cli_invocation *invocation) {
         return CLI_USAGE("push: give a DIR or a FILE, and a PREFIX of 1 to %zu bytes",
                          KEY_BYTES_MAX - 1);
     p.delivery.absence = p.is_env_file ? "are not in the file" : "have no file";
+    changes->is_possible_name = p.is_env_file ? cli_dotenv_is_name : NULL;
     changes->visit_kept = explain_kept;
     changes->context = &p;
     push_git_forget_repository();

@@ -6,6 +6,10 @@
 /* What a write and its guard need in a request besides their strings, at most. */
 #define WRITE_BYTES 64
 
+/* Limit on the keys that the guards of the whole target visit, in all parts of a commit together.
+ * One transaction may visit 262,144 (kv/budget.h), and delays all other writes meanwhile. */
+#define FENCED_KEYS_MAX 250000
+
 /* ---- Finding --------------------------------------------------------------------------------- */
 
 const struct cli_folder_item *cli_changes_item_above(const struct cli_changes *c,
@@ -56,7 +60,10 @@ static const struct cli_folder_item *covering_item(const struct cli_changes *c,
 
 static bool must_delete(const struct cli_changes *c, const struct cli_folder_item *item,
                         const struct kv_item *stored) {
-    return c->deletes && stored->lease == 0 && covering_item(c, item, stored) == NULL;
+    const struct bytes key = stored->key;
+    const struct bytes name = bytes_of(key.data + c->target.len, key.len - c->target.len);
+    return c->deletes && stored->lease == 0 && covering_item(c, item, stored) == NULL &&
+           (c->is_possible_name == NULL || c->is_possible_name(name));
 }
 
 static void put(struct cli_changes *c, const struct cli_folder_item *item,
@@ -86,6 +93,7 @@ static enum cli_exit compare_pair(void *context, const struct cli_folder_item *i
                                   const struct kv_item *stored) {
     struct cli_changes *c = context;
     bool has_value = item != NULL && !is_skipped(c, item);
+    c->stored_count += stored != NULL;
     if (item != NULL && !has_value && item->lease != 0 && !cli_folder_item_equals(item, stored))
         add_differing(c, cli_place_key(&c->target, item->name, &c->arena));
     if (has_value && (c->is_move || !cli_folder_item_equals(item, stored)))
@@ -107,7 +115,7 @@ static void delete_source(struct cli_changes *c) {
 enum cli_exit cli_changes_find(struct cli_changes *c, struct cli_caller *caller, int64_t revision) {
     struct cli_comparison comparison = {c->source, &c->target, revision, compare_pair,
                                         .context = c};
-    c->count = c->kept_count = c->skipped_count = c->differing_count = 0;
+    c->count = c->stored_count = c->kept_count = c->skipped_count = c->differing_count = 0;
     for (size_t i = 0; i < c->source->count; i++)
         c->skipped_count += is_skipped(c, &c->source->items[i]);
     if (c->deletes && !c->may_empty && c->skipped_count == c->source->count)
@@ -213,13 +221,19 @@ static enum cli_exit report_conflict(struct cli_changes *c, struct cli_caller *c
                    "-dry-run");
 }
 
-/* If the source accounts for all keys, the whole target is guarded, so that two commits of
- * different keys cannot leave a mixture. Keys of other programs may change at any time. */
-static enum cli_exit send_part(struct cli_changes *c, struct cli_commit *part,
+/* In place of the guard that a large target cannot have. */
+static enum cli_exit check_result(struct cli_changes *c, struct cli_caller *caller) {
+    bool is_equal = false;
+    int64_t revision = c->revision;
+    enum cli_exit end = cli_changes_verify(c, caller, &revision, &is_equal);
+    return end == CLI_EXIT_OK && !is_equal ? report_conflict(c, caller, false) : end;
+}
+
+static enum cli_exit send_part(struct cli_changes *c, struct cli_commit *part, bool is_fenced,
                                struct cli_caller *caller) {
     struct cli_fence fences[CLI_FENCES_MAX];
     size_t fence_count = 0;
-    if (c->kept_count == 0)
+    if (is_fenced)
         fences[fence_count++] = (struct cli_fence){&c->target, c->revision};
     if (c->is_move)
         fences[fence_count++] = (struct cli_fence){&c->source->place, c->source->revision};
@@ -234,12 +248,18 @@ static enum cli_exit send_part(struct cli_changes *c, struct cli_commit *part,
     return end;
 }
 
-/* A client cannot read the servers' limits, so parts shrink until one is accepted. */
+/* A client cannot read the servers' limits, so parts shrink until one is accepted.
+ *
+ * If the source accounts for all keys, the whole target is guarded, so that two commits of
+ * different keys cannot leave a mixture. Keys of other programs may change at any time. */
 static enum cli_exit send_parts(struct cli_changes *c, struct cli_caller *caller) {
     size_t bytes_max = c->may_split && c->is_dry_run ? REQUEST_BYTES_MAX : SIZE_MAX;
-    for (size_t done = 0; done < c->count;) {
+    bool owns_target = c->kept_count == 0, is_fenced = owns_target;
+    for (size_t done = 0, visited = 0; done < c->count;) {
         struct cli_commit part = next_part(c, done, bytes_max);
-        enum cli_exit end = send_part(c, &part, caller);
+        visited += c->stored_count + done;
+        is_fenced = owns_target && visited <= FENCED_KEYS_MAX;
+        enum cli_exit end = send_part(c, &part, is_fenced, caller);
         if (end == CLI_EXIT_OK) {
             done += part.count;
         } else if (part.has_conflict) {
@@ -254,7 +274,7 @@ static enum cli_exit send_parts(struct cli_changes *c, struct cli_caller *caller
             return CLI_EXIT_ERROR;
         }
     }
-    return CLI_EXIT_OK;
+    return owns_target && !is_fenced && !c->is_dry_run ? check_result(c, caller) : CLI_EXIT_OK;
 }
 
 /* The largest value goes first, so that one that can never fit stops the commit before any write.

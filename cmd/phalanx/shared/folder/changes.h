@@ -20,6 +20,8 @@ struct cli_changes {
     /* Keys that the source lacks are deleted. Those with a lease stay, as they belong to running
      * programs, and so do those at or below a skipped item. */
     bool deletes;
+    /* Whether the source could have an item of this name; other keys stay too. NULL: any name. */
+    bool (*is_possible_name)(struct bytes name);
     bool may_empty; /* the user has seen the deletes, so the source may have nothing to write */
     /* The source's keys are deleted, and the target's get their leases. Otherwise, items with a
      * lease are skipped. */
@@ -34,7 +36,8 @@ struct cli_changes {
     size_t count;
     size_t capacity;
     size_t skipped_count; /* items of the source */
-    size_t kept_count;    /* keys of the target */
+    size_t stored_count;  /* keys of the target */
+    size_t kept_count;    /* those of them that stay, although the source has no value for them */
     /* Keys of the target that will still differ from the source, because of a lease on either side.
      * Without `deletes`, the keys that the source lacks do not count. */
     struct bytes *differing;
