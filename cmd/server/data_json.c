@@ -249,7 +249,8 @@ void data_json_print(enum kv_inspection_kind kind, const struct kv_inspected *in
     text_put(w, "\n");
 }
 
-void data_json_print_values(const struct kv_response *response, const char *const *lags, struct text_writer *w) {
+void data_json_print_values(const struct kv_response *response, const char *const *lags,
+                            struct text_writer *w) {
     struct json j = {.w = w};
     size_t count = 0;
     json_open(&j, NULL, '{');

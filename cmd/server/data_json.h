@@ -17,7 +17,8 @@ void data_json_print(enum kv_inspection_kind kind, const struct kv_inspected *in
 
 /* Prints the keys and values that a scan has returned. `lags` is NULL, or has a text or NULL for
  * each key. */
-void data_json_print_values(const struct kv_response *response, const char *const *lags, struct text_writer *w);
+void data_json_print_values(const struct kv_response *response, const char *const *lags,
+                            struct text_writer *w);
 
 /* Prints the first of the inspected versions, with more of its value than a list has. */
 void data_json_print_version(const struct kv_inspected *inspected, struct text_writer *w);

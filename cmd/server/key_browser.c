@@ -392,7 +392,8 @@ int server__inspect(void *context, const struct debug_client *client,
         return fail(
             w, 400,
             "view must be tree, search, deleted, version, versions, changes, values, glance, "
-            "content, mirrors, readable, usage, locks or leases, and start the next_hex of that view\n");
+            "content, mirrors, readable, usage, locks or leases, and start the next_hex of that "
+            "view\n");
     enum status status = log_in(context, client, &login);
     question.request.caller = login.caller;
     if (status == STATUS_OK && is_search)

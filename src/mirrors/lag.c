@@ -19,8 +19,9 @@ struct kv_request mirror_content_request(struct bytes prefix, int64_t revision,
 struct mirror_content mirror_content_of(struct bytes prefix, int64_t revision,
                                         const struct kv_response *response) {
     const struct kv_result *result = &response->result;
-    return (struct mirror_content){
-        prefix, revision, result->item_count > 0 ? result->items->mod_revision : 0, result->count};
+    return (struct mirror_content){prefix, revision,
+                                   result->item_count > 0 ? result->items->mod_revision : 0,
+                                   result->count};
 }
 
 bool mirror_content_is_as_of(const struct mirror_content *content, int64_t target_revision,
@@ -64,16 +65,14 @@ static bool check_overdue(struct mirror_judge *judge, struct bytes prefix,
     else if (grace->revision <= position->target_revision)
         *ret_is_overdue = false;
     else
-        return compare(judge, &grace->content, prefix, grace->revision,
-                       position, ret_is_overdue);
+        return compare(judge, &grace->content, prefix, grace->revision, position, ret_is_overdue);
     return true;
 }
 
 bool mirror_judge_lag(struct mirror_judge *judge, struct bytes prefix,
                       const struct mirror_position *position, enum mirror_lag *ret_lag) {
     bool differs = false, is_overdue = false;
-    if (!compare(judge, &judge->content, prefix, judge->revision, position,
-                 &differs))
+    if (!compare(judge, &judge->content, prefix, judge->revision, position, &differs))
         return false;
     differs |= position->cluster_id != judge->cluster_id;
     if (differs && !check_overdue(judge, prefix, position, &is_overdue))

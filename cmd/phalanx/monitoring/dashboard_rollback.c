@@ -7,8 +7,9 @@
 #define PREVIEW_BYTES_MAX (8 * MIB)
 
 bool cli_rollback_init(struct cli_rollback *rollback, const char *command, struct bytes folder) {
-    *rollback = (struct cli_rollback){.source.command = command,
-                                      .changes = {&rollback->source, .deletes = true, .may_empty = true}};
+    *rollback =
+        (struct cli_rollback){.source.command = command,
+                              .changes = {&rollback->source, .deletes = true, .may_empty = true}};
     return cli_place_init(&rollback->source.place, folder, false) &&
            cli_place_init(&rollback->changes.target, folder, false);
 }
@@ -26,8 +27,8 @@ static void spare_overwritten(struct cli_rollback *rollback, const struct cli_fo
     CHECK(rollback->overwritten != NULL);
     for (size_t i = 0; i < changes->count; i++) {
         const struct cli_write *write = &changes->writes[i];
-        const struct bytes name = bytes_of(write->key.data + now->place.len,
-                                           write->key.len - now->place.len);
+        const struct bytes name =
+            bytes_of(write->key.data + now->place.len, write->key.len - now->place.len);
         const struct cli_folder_item *item = cli_folder_item_named(now, name);
         bool is_reverted =
             write->is_delete ? item == NULL : item && bytes_equal(item->value, write->value);
