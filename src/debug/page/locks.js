@@ -1,6 +1,6 @@
 // Locks with their queues, as `phalanx locks` lists them, and leases.
 
-import { byId } from './dom.js';
+import { byId, element } from './dom.js';
 import { UNKNOWN, count, dayAndClock, duration } from './format.js';
 import { keyCell, nameOfHex, percentEncoded, visible } from './names.js';
 import { createTable } from './table.js';
