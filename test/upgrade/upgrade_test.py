@@ -2,6 +2,7 @@
 
 run.sh builds the other server, and names it: PHALANX_PREVIOUS."""
 
+import itertools
 import os
 import pathlib
 import sys
@@ -11,13 +12,14 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integratio
 from support import expect, folders, main, test  # noqa: E402
 from support.backup import Archive, wait_until_archived  # noqa: E402
 from support.client import insist  # noqa: E402
+from support.compaction import compact_all, fill_history  # noqa: E402
 from support.copies import copy_of, expect_serving, expect_stopped  # noqa: E402
 from support.divergence import expect_compared  # noqa: E402
 from support.history import Clients, History  # noqa: E402
 from support.mesh import Mesh  # noqa: E402
 from support.proto import cluster as messages  # noqa: E402
 from support.proto import etcd_cluster  # noqa: E402
-from support.shell import Shell  # noqa: E402
+from support.shell import ERROR, Shell  # noqa: E402
 from support.story import SERVER, wait_until  # noqa: E402
 
 PREVIOUS = os.environ["PHALANX_PREVIOUS"]
@@ -215,6 +217,78 @@ def a_pin_of_the_leader_holds_during_an_upgrade(story):
     change_version(cluster, last, SERVER)
     change_version(cluster, first, SERVER)
     wait_until(lambda: cluster.leader() is first, 60, f"that {first.name} leads")
+
+
+def origins(node):
+    entries = Shell(node.address).json("ls", "shop", "-l", "-timeout", "60s")["items"]
+    return {entry["key"].removeprefix("shop/"): entry["origin"] for entry in entries}
+
+
+def lead(cluster, node):
+    Shell(node.address).ok("transfer-leader", node.name, "-timeout", "60s")
+    cluster.wait_until_all_follow()
+
+
+def expect_refusals(cluster):
+    """At each member, whichever leads. The large value is forwarded as a call of its own."""
+    folder = cluster.story.directory / "pushed"
+    folder.mkdir(exist_ok=True)
+    for name in "ab":
+        (folder / name).write_bytes(bytes(700_000))
+    revision = cluster.leader().client().current_status().revision
+    for leader in cluster:
+        lead(cluster, leader)
+        for node, words in itertools.product(cluster, (("put", "k", "v"), ("push", str(folder), "pushed/"))):
+            Shell(node.address).fails(ERROR, *words, "-m", "why", "-timeout", "60s",
+                                      says=["3.1 or later on every member"])
+    expect(cluster.leader().client().current_status().revision == revision, "a write lost its message")
+
+
+def compact_in_earnest(cluster):
+    client = cluster.leader().client()
+    fill_history(client)
+    compact_all(client)
+    cluster.wait_level()
+
+
+@test
+def origins_and_messages_survive_an_upgrade_and_a_rollback(story):
+    """The members compare their states all the time, and a difference fails the case."""
+    cluster = start_previous(story, 3, **SHORT_LOG)
+    first, second, last = story.random.sample(list(cluster), 3)
+    first.put("shop/old", "1")
+    first.put("shop/replaced", "1")
+    for node in (first, second):
+        change_version(cluster, node, SERVER)
+    expect_refusals(cluster)
+    change_version(cluster, last, SERVER)
+    Shell(first.address).ok("put", "shop/new", "1", "-m", "ticket 7", "-timeout", "60s")
+    Shell(first.address).ok("put", "shop/replaced", "2", "-m", "ticket 8", "-timeout", "60s")
+    written = origins(first)
+    expect(written["old"]["time"] and written["new"]["message"] == "ticket 7", written)
+    compact_in_earnest(cluster)
+    expect(all(origins(node) == written for node in cluster))
+
+    change_version(cluster, first, PREVIOUS)
+    lead(cluster, second)
+    compact_in_earnest(cluster)  # in the format of the previous version
+    miss_what_the_log_keeps(cluster, first)
+    for node in (second, last):
+        change_version(cluster, node, PREVIOUS)
+    first.put("shop/replaced", "3")
+    expect_compared(cluster)
+
+    change_version(cluster, last, SERVER)
+    miss_what_the_log_keeps(cluster, last)
+    for node in (first, second):
+        change_version(cluster, node, SERVER)
+    compact_in_earnest(cluster)
+    for node in cluster:
+        found = origins(node)
+        replaced = found.pop("replaced")
+        expect("message" not in replaced and replaced["time"] > written["replaced"]["time"], replaced)
+        expect(found == {key: written[key] for key in ("old", "new")}, found)
+    expect_compared(cluster)
 
 
 if __name__ == "__main__":
