@@ -199,14 +199,19 @@ static uint64_t knock_at_ms(const struct detours *d, const struct detour_peer *p
     if (peer->id != d->memory->leader || !peer->is_connected || peer->asked_at_ms == 0 ||
         peer->has_knocked || d->knocked != 0)
         return UINT64_MAX;
-    return latest(peer->asked_at_ms + d->election_ms * KNOCK_SIXTEENTHS / 16, silent_at_ms(peer));
+    uint64_t at_ms = peer->asked_at_ms + d->election_ms * KNOCK_SIXTEENTHS / 16;
+    return latest(latest(at_ms, peer->knock_from_ms), silent_at_ms(peer));
 }
 
+/* One of the two connections may just have timed out, so that nothing was sent on the other yet. */
 static void knock(struct detours *d, struct detour_peer *peer, uint64_t now_ms) {
-    peer->has_knocked = true;
     if (!d->ports.knock(d->ports.context, peer->id, d->election_ms / 2) &&
-        !PLANTED(silence_is_death))
+        !PLANTED(silence_is_death)) {
+        ping(d, peer, now_ms);
+        peer->knock_from_ms = now_ms + patience_ms(peer);
         return;
+    }
+    peer->has_knocked = true;
     d->knocked = peer->id;
     d->judge_at_ms = now_ms + patience_ms(peer);
 }

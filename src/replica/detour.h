@@ -61,6 +61,7 @@ struct detour_peer {
     bool is_connected;
     bool is_broken;            /* its link, as of the last probes */
     bool has_knocked;          /* since it was last heard */
+    uint64_t knock_from_ms;    /* no knock before it */
     uint64_t trip_ms;          /* on its link */
     uint64_t heard_at_ms;      /* its last message on its link */
     uint64_t asked_at_ms;      /* the first message to need a response, since it was heard at all */

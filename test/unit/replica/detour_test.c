@@ -287,6 +287,15 @@ static void a_leader_whose_machine_is_silent_vanishes_once(void **state) {
     assert_int_equal(w.vanished, 1);
 }
 
+static void a_leader_vanishes_also_if_its_silence_shows_only_later(void **state) {
+    (void)state;
+    assert_int_equal(forward_write(), LEADER);
+    pass(ELECTION_MS * 5 / 8);
+    w.machine_back_at_ms = UINT64_MAX;
+    pass(ELECTION_MS / 8);
+    assert_int_equal(w.vanished, 1);
+}
+
 static void a_leader_that_stands_still_has_not_vanished(void **state) {
     (void)state;
     assert_int_equal(forward_write(), LEADER);
@@ -329,6 +338,7 @@ int main(void) {
         TEST(only_members_relay),
         TEST(nothing_is_relayed_twice),
         TEST(a_leader_whose_machine_is_silent_vanishes_once),
+        TEST(a_leader_vanishes_also_if_its_silence_shows_only_later),
         TEST(a_leader_that_stands_still_has_not_vanished),
         TEST(a_machine_that_is_back_after_two_seconds_has_not_vanished),
         TEST(a_leader_that_responds_through_a_relay_has_not_vanished),
