@@ -5,7 +5,7 @@
  * memory does not depend on the length of the history. */
 #include "kv/inspect_internal.h"
 
-#include "base/prefix.h"
+#include "base/key_name.h"
 #include "kv/permission.h"
 #include "kv/span_set.h"
 
@@ -32,15 +32,8 @@ struct walk {
 
 typedef enum status change_visit(struct walk *walk, const struct kv_version *version);
 
-static bool is_in_path(struct bytes key, struct bytes path) {
-    if (!has_prefix(key, path))
-        return false;
-    return path.len == 0 || path.data[path.len - 1] == '/' || key.len == path.len ||
-           key.data[path.len] == '/';
-}
-
 static bool is_wanted(const struct walk *walk, struct bytes key) {
-    return is_in_path(key, walk->in->inspection->prefix) &&
+    return key_name_selects(walk->in->inspection->prefix, key) &&
            kv__span_set_covers(&walk->readable, &(struct kv_span){.key = key});
 }
 

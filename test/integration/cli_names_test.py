@@ -118,6 +118,7 @@ def a_target_that_unix_would_take_as_the_parent_is_refused(story):
                   ("cp", "staging/api", "prod", "-delete"), ("cp", "staging/web", "flat/", "-delete"),
                   ("mv", "staging/web", "prod/"), ("diff", "staging/web", "prod/"), ("push", str(files), "prod/")):
         sh.fails(USAGE, *words, says=["nothing was changed", f"{words[1]}/ {words[2]}\n"])
+    sh.fails(USAGE, "push", str(files.rename(story.directory / "api")), "prod", "-delete", says=["prod/api"])
     expect(sh.keys() == keys)
 
     advice = sh("cp", "staging/web", "prod/", "-delete")[2].decode()

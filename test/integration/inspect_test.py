@@ -134,10 +134,10 @@ def users_inspect_only_what_they_may_read(story):
     client.put("q/secret", b"2")
     enable(client, *READER)
     ann = ("-user", "ann:a", *PATIENCE)
-    for command in ("du", "locks"):
-        sh.ok(command, "p/", *ann)
+    for command in ("du", "-prefix"), ("locks",):
+        sh.ok(*command, "p/", *ann)
         for words in (ann, ("p", *ann), ("p/", *PATIENCE)):
-            expect(sh.fails(ERROR, command, *words) == b"", command, words)
+            expect(sh.fails(ERROR, *command, *words) == b"", *command, words)
     sh.ok("put", "p/open", "2", "-user", "root:r", *PATIENCE)
 
     process = subprocess.Popen([*DIE_WITH_THE_TEST, CLI, "dashboard", "-addr", server.address, *ann],

@@ -8,7 +8,8 @@ struct evidence {
     struct bytes subfolder;
     const struct cli_place *target;
     bool source_has_subfolder, target_has_subfolder;
-    bool target_has_folders, target_has_keys;
+    bool source_has_top_keys, target_has_top_keys; /* outside any subfolder */
+    bool target_has_folders;
     bool has_common_name;
 };
 
@@ -43,8 +44,11 @@ enum cli_exit cli_habit_refuse(const char *command, const char *source_name,
     char *inside = NULL, *content = NULL;
     CHECK(asprintf(&inside, "%s%s%s", target_name, slash, subfolder) > 0);
     CHECK(asprintf(&content, "%s/", source_name) > 0);
-    (void)fprintf(stderr, "phalanx: %s: nothing was changed: as with Unix's cp, you may mean a subfolder of "
-"the target;", command);
+    (void)
+        fprintf(stderr,
+                "phalanx: %s: nothing was changed: as with Unix's cp, you may mean a subfolder of "
+                "the target;",
+                command);
     print_spelling("the subfolder", source_name, inside);
     (void)fputs(" ;", stderr);
     print_spelling("the target itself", content, target_name);
@@ -63,8 +67,10 @@ static enum cli_exit note(void *context, const struct cli_folder_item *item,
     bool is_in_subfolder = name.len > e->subfolder.len && key_name_selects(e->subfolder, name);
     e->source_has_subfolder |= item && is_in_subfolder;
     e->target_has_subfolder |= stored && is_in_subfolder;
-    e->target_has_folders |= stored && name.len > 0 && memchr(name.data, '/', name.len) != NULL;
-    e->target_has_keys |= stored != NULL;
+    bool is_top = name.len == 0 || memchr(name.data, '/', name.len) == NULL;
+    e->source_has_top_keys |= item && is_top;
+    e->target_has_top_keys |= stored && is_top;
+    e->target_has_folders |= stored && !is_top;
     e->has_common_name |= item && stored;
     return CLI_EXIT_OK;
 }
@@ -74,10 +80,10 @@ static enum cli_exit note(void *context, const struct cli_folder_item *item,
 static bool looks_like_parent(const struct cli_habit *h, const struct evidence *e) {
     if (e->target_has_subfolder && !e->source_has_subfolder)
         return true;
-    if (e->has_common_name || !e->target_has_keys)
+    if (e->has_common_name || !(e->target_has_top_keys || e->target_has_folders))
         return false;
     if (h->is_directory)
-        return e->target_has_folders && h->deletes;
+        return h->deletes && e->source_has_top_keys && !e->target_has_top_keys;
     return e->target_has_folders || key_name_is_folder(bytes_of_text(h->target_name));
 }
 
