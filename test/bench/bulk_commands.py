@@ -165,6 +165,8 @@ def read(store: Store, etcd: Store | None) -> Iterator[tuple[str, Cost]]:
     yield "`log app -limit 20 -diff`", store.phalanx("log", "app", "-limit", 20, "-diff")
     yield "`log app -by nobody`", store.phalanx("log", "app", "-by", "nobody")
     yield "`log app -after 1`", store.phalanx("log", "app", "-after", 1)
+    yield "`log app -by nobody`", store.phalanx("log", "app", "-by", "nobody")
+    yield "`log app -after 1`", store.phalanx("log", "app", "-after", 1)
     yield "`log busy`", store.phalanx("log", "busy")
     yield "`history busy/1`", store.phalanx("history", "busy/1")
     yield "`snapshot save`", store.phalanx("snapshot", "save", store.folder / "snapshot")
