@@ -35,7 +35,7 @@ static const struct {
 
 /* What `phalanx help` lists. */
 #define EVERYDAY_WORDS \
-    " put get ls edit delete log undo diff cp mv env run push mirror dashboard invite whoami "
+    " put get ls edit delete log undo diff cp env run push mirror dashboard invite whoami "
 
 static void print_flags(const char *title, const struct cli_command *command, cli_flag_set shown) {
     for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;

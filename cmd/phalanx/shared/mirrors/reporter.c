@@ -170,8 +170,8 @@ bool mirror_reporter_choose_key(const char *command, const struct cli_flags *fla
     (void)gethostname(own_name, HOST_NAME_MAX); /* an empty name is refused below */
     const char *host = flags->host_name ? flags->host_name : own_name;
     if (host[0] == '\0' || strchr(host, '/'))
-        cli_error("%s: a report needs a host name without a slash; give one with -hostname",
-                  command);
+        cli_error("%s: %s needs a host name without a slash; give one with -hostname", command,
+                  flags->reports ? "-report" : "a report");
     else if (!mirror_report_key(prefix, host, ret_key))
         cli_error("%s: the key " MIRROR_REPORTS "PREFIX/HOST must have at most %zu bytes", command,
                   KEY_BYTES_MAX);
