@@ -182,7 +182,6 @@ def copy(store: Store, target: Store) -> Iterator[tuple[str, Cost]]:
 
 def write(store: Store, etcd: Store | None) -> Iterator[tuple[str, Cost]]:
     yield "`cp app copy`", store.phalanx("cp", "app", "copy")
-    yield "`hide copy`", store.phalanx("hide", "copy")
     yield "`mv copy moved`", store.phalanx("mv", "copy", "moved")
     revision = store.revision_of("delete", "-prefix", "leased/")
     yield "`undo` of `leased/`", store.phalanx("undo", "leased/", "-revisions", revision, "-yes")
