@@ -31,8 +31,14 @@ def a_user_creates_edits_deletes_restores_and_undoes_on_the_secure_cluster(story
     tab.edit("shop/color", "blue", "green")
     expect(tab.changes("#editor") == [f"-blue {MARKUP}", f"+green {MARKUP}"], tab.changes("#editor"))
     tab.expect_to_fit()
+    tab.fill("#editor-message", "é" * 101)
+    tab.click("Save")
+    tab.see("#editor-problem", "at most 200 bytes")
+    tab.fill("#editor-message", f"a+b & {MARKUP}")
     tab.click("Save")
     tab.see("#value-facts", "by deploy")
+    for place in ("#value-facts", "#versions li"):
+        tab.see(f"{place} q", f"a+b & {MARKUP}")
     expect(cluster.ok("get", "shop/color") == f"green {MARKUP}")
     expect(cluster.ok("history", "shop/color", "-origin").count("\tdeploy\t") == 2)
     tab.click("Undo")
@@ -53,7 +59,8 @@ def a_user_creates_edits_deletes_restores_and_undoes_on_the_secure_cluster(story
     tab.click("Restore")
     tab.see("#value-text", "green")
     expect(cluster.ok("get", "shop/color") == f"green {MARKUP}" and not tab.is_shown(".evil"))
-    tab.expect_quiet()
+    expect(cluster.ok("log", "shop/color").count("a+b &") == 1)
+    tab.expect_quiet(400)
 
 
 @test

@@ -44,8 +44,10 @@ def a_folder_is_rolled_back_and_forward_again_on_the_secure_cluster(story):
     expect(cluster.ok("export", "shop/app/") == bad and not tab.is_shown(".evil"))
     command = tab.text("#rollback-command").split()[1:]
     tab.expect_to_fit()
+    tab.fill("#rollback-message", "a bad release")
     tab.click("Roll back")
     tab.see("#values", "gone")
+    tab.see("#revisions q", "a bad release")
     expect(cluster.ok("export", "shop/app/") == good and cluster.ok("get", "shop/app2/outside") == "stays")
     newest = [line.split("\t") for line in cluster.ok("log", "shop/app/").splitlines()[:3]]
     expect(len({line[0] for line in newest}) == 1 and all("deploy" in line[2] for line in newest), newest)
