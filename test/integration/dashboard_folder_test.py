@@ -130,8 +130,9 @@ def more_changes_appear_in_place_and_only_a_small_folder_shows_its_values(story)
 
     def click_and_see(text, expected):
         tab.see("#revisions button", text)
-        top = tab.evaluate(f"{visible('#revisions button')}.find((one) => one.textContent === {text!r})"
-                           ".scrollIntoView({ block: 'end' }) ?? scrollY")
+        tab.evaluate(f"{visible('#revisions button')}.find((one) => one.textContent === {text!r})"
+                     ".scrollIntoView({ block: 'end' })")
+        top = tab.evaluate("scrollY")
         tab.click(text)
         tab.wait(f"JSON.stringify({visible('#revisions .change a')}.map((link) => link.textContent)) ==="
                  f" JSON.stringify({json.dumps(expected)})", f"the changes after {text}")
@@ -242,9 +243,12 @@ def what_is_in_sight_is_refreshed_first_and_tells_its_age(story):
     server, tab = open_alone(story)
     client, folders = server.client(), [f"f{n:02}/" for n in range(20)]
     Shell(server.address).ok("import", stdin="".join(f"{f}{n:02}\t1\n" for f in folders for n in range(25)).encode())
-    for folder in folders:
-        tab.select_folder(folder)
-        tab.see("#revisions .change", folder)
+    tab.see_rows(folders)
+    tab.evaluate("document.querySelectorAll('#tree .twisty').forEach((twisty) => twisty.click())")
+    tab.wait("document.querySelectorAll('#tree [data-kind=key]').length === 20 * 25", "20 open folders")
+    tab.select("f19/00")
+    tab.select_folder("f19/")
+    tab.see("#revisions .change", "f19/")
     tab.evaluate(BUSY_MACHINE)
     client.put("f19/00a", "new")
     tab.see("#values", "00a")
