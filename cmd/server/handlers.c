@@ -39,6 +39,7 @@ static enum status on_request(void *context, struct rpc_call *rpc, const struct 
     call->request.deadline_ms = clock_ms() + wait_ms;
     call->request.apply_ms = wait_ms - least(wait_ms, rpc_call_commit_ms_max(rpc));
     call->request.is_forwarded = !rpc_call_may_be_forwarded(rpc);
+    call->request.forwarder = rpc_call_forwarder(rpc);
     return event_queue_put_request(&s->event_queue, &call->request.event);
 }
 

@@ -166,6 +166,10 @@ void rpc_link_flush(struct rpc_link *link);
 bool rpc_call_is_on_detour(const struct rpc_call *call);
 bool rpc_call_may_be_forwarded(const struct rpc_call *call);
 void rpc_call_take_detour(struct rpc_call *call, bool is_so);
+
+/* What a trusted link has said of a call's forwarder, and what this node says when it forwards. */
+struct raft_forwarder rpc_call_forwarder(const struct rpc_call *call);
+void rpc_call_set_forwarder(struct rpc_call *call, struct raft_forwarder forwarder);
 /* Whether a request would delay those behind it, and whether such a request awaits its response. */
 bool rpc_link_request_is_large(const struct rpc_call *call);
 bool rpc_link_has_large_request(const struct rpc_link *link);

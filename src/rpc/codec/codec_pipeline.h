@@ -3,6 +3,7 @@
 #define PHALANX_RPC_CODEC_PIPELINE_H
 
 #include "base/bytes.h"
+#include "raft/raft.h"
 
 #include <grpc/slice.h>
 #include <stdbool.h>
@@ -17,10 +18,11 @@ struct rpc__pipelined_request {
     uint64_t id;
     struct bytes method; /* its path; empty: as in the request before it */
     struct bytes message;
-    uint64_t timeout_ms; /* 0: not given */
-    struct bytes caller; /* signed; empty: authentication is not enabled */
-    struct bytes sender; /* between nodes: rpc__sender_encode() */
-    bool is_detour;      /* between nodes: the receiver forwards it to the leader */
+    uint64_t timeout_ms;             /* 0: not given */
+    struct bytes caller;             /* signed; empty: authentication is not enabled */
+    struct bytes sender;             /* between nodes: rpc__sender_encode() */
+    bool is_detour;                  /* between nodes: the receiver forwards it to the leader */
+    struct raft_forwarder forwarder; /* between nodes */
 };
 
 /* With `has_more` only `id` and `message` are set. */

@@ -80,6 +80,8 @@ static void take_frame(struct rpc__map *m, phalanx_v1_Frame *message, struct rpc
         frame->kind = RPC__FRAME_REQUEST;
         RPC__MAP_CHILD(Frame, request, rpc__map_request, &frame->request);
         frame->request.is_detour = RPC__GET(Frame, is_detour);
+        frame->request.forwarder =
+            (struct raft_forwarder){RPC__GET(Frame, forwarder), RPC__GET(Frame, forwarder_term)};
         return;
     case phalanx_v1_Frame_kind_response:
         frame->kind = RPC__FRAME_RESPONSE;

@@ -60,6 +60,7 @@ static grpc_slice encode_request(struct rpc_call *call, uint64_t id, uint64_t ti
         .timeout_ms = timeout_ms,
         .sender = rpc__sender_encode(call, sender),
         .is_detour = call->takes_detour,
+        .forwarder = call->forwarder,
     };
     if (rpc__caller_sign(call, caller))
         request.caller = bytes_of_text(caller);
@@ -325,6 +326,8 @@ void rpc__link_take_request(struct rpc_link *link, const struct rpc__pipelined_r
     question->needs_probe = needs_probe(call);
     call->is_forwarded = true;
     call->is_on_detour = request->is_detour && atomic_load(&link->node.is_trusted);
+    if (atomic_load(&link->node.is_trusted))
+        call->forwarder = request->forwarder;
     if (link->endpoint == NULL || atomic_load(&link->node.is_trusted))
         rpc__sender_take(call, request->sender);
     call->deadline = rpc__deadline_after(request->timeout_ms);

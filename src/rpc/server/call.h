@@ -110,6 +110,7 @@ struct rpc_call {
     bool is_forwarded;                /* an internal call that came over a peer link */
     bool is_on_detour;                /* and its sender does not reach the leader */
     bool takes_detour;                /* rpc_call_take_detour() */
+    struct raft_forwarder forwarder;  /* rpc_call_forwarder() */
     bool is_pipelined;                /* an internal call that counts as a separate call */
 
     bool has_awaited_start;      /* it arrived before this node was ready, and has waited */

@@ -15,6 +15,14 @@ void rpc_call_take_detour(struct rpc_call *call, bool is_so) {
     call->takes_detour = is_so;
 }
 
+struct raft_forwarder rpc_call_forwarder(const struct rpc_call *call) {
+    return call->forwarder;
+}
+
+void rpc_call_set_forwarder(struct rpc_call *call, struct raft_forwarder forwarder) {
+    call->forwarder = forwarder;
+}
+
 bool rpc_call_is_on_detour(const struct rpc_call *call) {
     return call->is_on_detour || bytes_equal(rpc__metadata_find(&call->metadata, RPC__FORWARDED),
                                              bytes_of_text(TO_RELAY));
