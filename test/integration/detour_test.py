@@ -1,12 +1,14 @@
 """One link breaks: a third member relays, every member serves its clients, and operators are told."""
 
 import json
+import signal
 import time
 
 from support import expect, main, test
+from support.client import insist
 from support.cluster import STEADY
 from support.keyed import OLD, ask, wait_until_ready
-from support.mesh import Mesh, machine
+from support.mesh import Mesh, region_of
 from support.story import wait_until
 
 PATIENCE = ("-timeout", "60s")
@@ -14,7 +16,7 @@ PATIENCE = ("-timeout", "60s")
 
 def detours_of(node):
     """By the name of the other end, the relay."""
-    return next(member for member in json.loads(node.http("/debug/status")[1])["mesh"] if member["self"]).get("detours", {})
+    return json.loads(node.http("/debug/status")[1])["mesh"][0].get("detours", {})
 
 
 def wait_for_detour(one, other, relay):
@@ -107,30 +109,31 @@ def the_next_member_relays_when_the_relay_stops(story):
     expect_served(story, away)
 
 
-def has_vanished(mesh, leader):
-    return any("responds on no route" in mesh.log(node) for node in mesh.others(leader))
+def has_vanished(mesh):
+    return any("responds on no route" in mesh.log(node) for node in mesh)
 
 
 @test
 def only_a_leader_whose_machine_is_silent_has_vanished(story):
-    """The timeout is long, so that a loaded machine does not stretch the short outages past it."""
+    """Followers judge after 4.5 s. The timeout is long, so that a loaded machine does not stretch the blackout past that."""
     mesh = Mesh(story, ELECTION=40)
-    mesh.wait_until_all_follow()
-    mesh.pin("lhr")
-    leader = mesh.nodes[machine("lhr")]
-    elections = mesh.elections()
-    for begin, end, seconds in ((mesh.pause, mesh.resume, 5.6), (mesh.cut_off, lambda _: mesh.heal(), 2)):
-        begin(leader)
-        time.sleep(seconds)
-        end(leader)
-        for node in mesh:
-            node.put("key", "value")
-    expect(mesh.elections() == elections and not has_vanished(mesh, leader), "a short outage has deposed the leader")
+    region = region_of(mesh.wait_until_all_follow())
+    mesh.signal(region, signal.SIGSTOP)
+    time.sleep(6)
+    mesh.signal(region, signal.SIGCONT)
+    region = region_of(mesh.wait_until_all_follow())
+    mesh.tell("cut", region, "all")
+    time.sleep(2)
+    mesh.tell("heal", "all", "all")
+    for node in mesh:
+        insist(lambda node=node: node.client().put("key", "value"))
+    expect(not has_vanished(mesh), "a leader whose kernel responds was given up")
 
+    leader = mesh.wait_until_all_follow()
     mesh.cut_off(leader)
     leader.is_down = True
-    mesh.leader(among=mesh.others(leader)).put("key", "after the failover")
-    expect(has_vanished(mesh, leader), "the followers waited for the election timeout")
+    insist(lambda: mesh.leader().client().put("key", "after the failover"))
+    expect(has_vanished(mesh), "the followers waited for the election timeout")
 
 
 if __name__ == "__main__":
