@@ -31,9 +31,10 @@ class Installation:
                         "user add shop -no-password", "role grant shop read shop/ -prefix", "user grant shop shop"):
             self.ask(command)
 
-    def run(self, command):
-        done = subprocess.run([self.program.with_name("phalanx"), *command.split()], env=self.settings,
-                              cwd=self.story.directory, capture_output=True, text=True, timeout=400, check=False)
+    def run(self, command, program=None):
+        cli = (program or self.program).with_name("phalanx")
+        done = subprocess.run([cli, *command.split()], env=self.settings, cwd=self.story.directory,
+                              capture_output=True, text=True, timeout=400, check=False)
         expect(done.returncode == 0, done)
         return done.stdout
 
@@ -67,7 +68,7 @@ def use_new_features(story, cluster):
     (story.directory / "pushed").mkdir()
     for name in "bc":
         (story.directory / "pushed" / name).write_text("new")
-    cluster.ask("push pushed shop/ -delete")
+    cluster.ask("push pushed shop/ -delete -m release")
     renamed = cluster.nodes[2]
     cluster.stop(renamed)
     renamed.settings["NODE_ID"] = "renamed"
@@ -77,7 +78,7 @@ def use_new_features(story, cluster):
 
 def expect_restorable(story, cluster):
     url = cluster.settings["BACKUP_URL"]
-    expect("all valid" in cluster.run(f"backup verify {url}"))
+    expect("all valid" in cluster.run(f"backup verify {url}", CURRENT))  # it replays the message too
     for kind, source in (("snapshot", "saved"), ("backup", url)):
         node = story.server(story.directory / kind, CLUSTER_KEY=OLD)
         cluster.run(f"{kind} restore {source} -data-dir {kind} -node-id node-1")
@@ -109,6 +110,7 @@ def all_members_roll_back_after_the_new_version_was_used(story):
     cluster.change_version(CURRENT)
     cluster.ask("put shop/c newer")
     expect(cluster.mirrored() == {"c": "newer"})
+    expect("\tshop/c\trelease\n" in cluster.ask("log shop/c"))
     writer.finish(cluster.nodes[0])
     expect(len(json.loads(cluster.run(f"backup verify {cluster.settings['BACKUP_URL']} -o json"))["spans"]) == 1)
 
