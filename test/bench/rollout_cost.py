@@ -13,6 +13,7 @@ from du_growth import cli
 SIZES = 20, 200
 ROLLOUTS = 3
 RATIO_MAX = 1.5  # of the cost for each host; quadratic work would give 10
+START_PAUSE_S = 0.1  # all hosts share this machine with the server
 IDLE_S = 9  # three renewals of each report
 
 
@@ -33,7 +34,7 @@ def cost_of(server, work):
 def rollout_cost(programs, hosts):
     """The medians of cost_of(), without what the idle hosts would have cost meanwhile."""
     def roll_out(number):
-        cli(programs, server, "put", "staging/NUMBER", str(number))
+        cli(programs, server, "put", "staging/NUMBER", str(number), "-timeout", "60s")
         cli(programs, server, "cp", "staging", "prod", "-wait", "5m", "-hosts", str(hosts), "-timeout", "60s")
 
     with contextlib.ExitStack() as stack:
@@ -46,6 +47,7 @@ def rollout_cost(programs, hosts):
             host = subprocess.Popen([programs.bin / "phalanx", "run", "prod", *flags, "--", "sleep", "1d"],
                                     stderr=subprocess.DEVNULL)
             stack.callback(stack.enter_context(host).kill)
+            time.sleep(START_PAUSE_S)
         roll_out(0)  # waits for the hosts to start
         idle_s, *idle = cost_of(server, lambda: time.sleep(IDLE_S))
         costs = [cost_of(server, lambda number=number: roll_out(number)) for number in range(1, ROLLOUTS + 1)]
