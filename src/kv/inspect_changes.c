@@ -153,16 +153,65 @@ static enum status skip_hole(struct walk *walk, int64_t oldest, int64_t *last) {
     return STATUS_OK;
 }
 
+struct search {
+    struct walk *walk;
+    int64_t until;
+    int64_t keys_left;
+    int64_t newest; /* change of the path up to `until`; 0: none so far */
+};
+
+/* Returns STATUS_STALE if the path has too many keys. */
+static enum status note_newest(void *context, struct bytes name, size_t key_bytes,
+                               const struct kv_entry *entry) {
+    (void)key_bytes;
+    struct search *search = context;
+    struct kv_inspector *in = search->walk->in;
+    struct kv_version version = {.place = entry->place};
+    if (search->keys_left-- == 0)
+        return STATUS_STALE;
+    if (!key_name_selects(in->inspection->prefix, name))
+        return STATUS_OK;
+    enum status status = entry->place.revision > search->until
+                             ? kv__version_until(in->m, entry->place, search->until, &version)
+                             : STATUS_OK;
+    if (status == STATUS_OK && version.place.revision > search->newest)
+        search->newest = version.place.revision;
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+/* Moves `*last` back to the path's previous change, which the key index knows. So a quiet folder
+ * costs no more in a long history of other keys. It gives up after `keys_max` keys. */
+static enum status skip_quiet(struct walk *walk, int64_t keys_max, int64_t *last) {
+    struct search search = {walk, .until = *last, .keys_left = keys_max};
+    enum status status =
+        kv__inspect_index(walk->in, &walk->in->pin->request->range.span, note_newest, &search);
+    if (status == STATUS_OK)
+        *last = search.newest;
+    return status == STATUS_STALE ? STATUS_OK : status;
+}
+
+/* The index is tried each time that the run of revisions without a change has doubled, for as many
+ * keys as the run has revisions. So a large folder spends at most as much there as in its scan. */
 static enum status list_windows(struct walk *walk, int64_t oldest, int64_t last) {
     const struct kv_view *view = &walk->in->m->view;
     const uint64_t end_at_work = view->work + PAGE_WORK_MAX;
+    int64_t quiet_revisions = 0, next_try = WINDOW_MAX;
     enum status status = STATUS_OK;
     for (int64_t width = WINDOW_FIRST; status == STATUS_OK && last >= oldest;) {
         if (view->work > end_at_work)
             return end_page(walk, (struct kv_place){.revision = last});
         int64_t first = last - oldest < width ? oldest : last - width + 1;
+        size_t count_before = walk->in->result->change_count;
         status = list_window(walk, first, last);
+        quiet_revisions += last - first + 1;
         last = first - 1;
+        if (walk->in->result->change_count > count_before) {
+            quiet_revisions = 0;
+            next_try = WINDOW_MAX;
+        } else if (status == STATUS_OK && quiet_revisions >= next_try) {
+            status = skip_quiet(walk, quiet_revisions, &last);
+            next_try *= 2;
+        }
         if (width < WINDOW_MAX)
             width *= 2;
         else if (status == STATUS_OK)

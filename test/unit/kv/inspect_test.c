@@ -1,6 +1,6 @@
 /* Inspections: usage against a plain model, who holds a lock, and what has changed. */
 #include "kv/inspect.h"
-#include "kv/pin.h"
+#include "kv/pin_internal.h"
 #include "support/chance.h"
 #include "support/operations.h"
 
@@ -334,6 +334,37 @@ static void changes_come_in_pages_down_to_the_compaction(void **state) {
     }
 }
 
+static void put_often(struct applier *r, const char *key, int count) {
+    const struct kv_op put = a_put(key, "v");
+    for (int i = 0; i < count; i++)
+        (void)applier_txn(r, &(struct kv_txn){.success = &put, .success_count = 1});
+}
+
+static uint64_t work_to_list_both_changes(struct applier *r, int64_t last) {
+    struct scan scan = {.inspection = {KV_INSPECT_CHANGES, bytes_of_text("quiet")}};
+    const struct kv_inspected *page = run(r, &scan);
+    assert_true(page->change_count == 2 && !page->has_more);
+    assert_int_equal(page->changes[0].revision, last);
+    assert_int_equal(page->changes[0].kind, KV_CHANGE_DELETE);
+    assert_int_equal(page->changes[1].kind, KV_CHANGE_CREATE);
+    uint64_t work = scan.pin->machine.view.work;
+    scan_close(r, &scan);
+    return work;
+}
+
+static void a_quiet_folder_costs_no_more_in_a_longer_history(void **state) {
+    struct applier *r = *state;
+    const struct kv_op delete = a_delete("quiet/a", "");
+    put_often(r, "quiet/a", 1);
+    put_often(r, "quiet-not", 5000);
+    int64_t last =
+        applier_txn(r, &(struct kv_txn){.success = &delete, .success_count = 1}).revision;
+    put_often(r, "quiet-not", 5000);
+    uint64_t work = work_to_list_both_changes(r, last);
+    put_often(r, "quiet-not", 20000);
+    assert_in_range(work_to_list_both_changes(r, last), 1, work + work / 4);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, applier_setup, applier_teardown)
 
 int main(void) {
@@ -345,6 +376,7 @@ int main(void) {
         TEST(a_long_queue_is_counted_and_its_front_listed),
         TEST(versions_come_in_pages_down_to_the_compaction),
         TEST(changes_come_in_pages_down_to_the_compaction),
+        TEST(a_quiet_folder_costs_no_more_in_a_longer_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
