@@ -162,6 +162,9 @@ alerts: ## copy the advice of docs/reference/runbook.md into the Prometheus rule
 metrics-page: programs ## regenerate the tables of docs/reference/metrics.md from the server's HELP texts
 	scripts/metrics_page.py build/bin/phalanx-server
 
+commands-page: programs ## regenerate the table of all commands in docs/reference/cli.md
+	scripts/commands_page.py build/bin/phalanx
+
 workflows: ## check the GitHub workflows with actionlint; needs micromamba
 	"$$(test/foreign/tools.sh conda actionlint=1.7.12)/actionlint" .github/workflows/*.yml
 

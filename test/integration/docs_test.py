@@ -8,7 +8,7 @@ import urllib.request
 
 from support import expect, main, test
 from support.pages import PAGES, PYTHON, Session, has_commands
-from support.story import ROOT, SERVER
+from support.story import CLI, ROOT, SERVER
 
 GUIDES = [*PAGES, *(ROOT / name for name in ("CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md",
                                              "src/README.md", "src/backup/README.md", "test/README.md",
@@ -108,6 +108,12 @@ def expect_check_notices_edits(story, command, edits):
 def metric_descriptions_are_the_help_texts(story):
     expect_check_notices_edits(story, ["scripts/metrics_page.py", SERVER],
                                [("docs/reference/metrics.md", "| gauge | ", "| gauge | Edited. ")])
+
+
+@test
+def the_reference_lists_every_command(story):
+    expect_check_notices_edits(story, ["scripts/commands_page.py", CLI],
+                               [("docs/reference/cli.md", "|  | `get KEY` | print a key's value |\n", "")])
 
 
 @test

@@ -12,8 +12,8 @@ from support.story import ROOT, require
 # Every other target needs a row in scripts/verify_rows.txt, unless a workflow or .ci/run calls it.
 NOT_CHECKS = {"run", "run-native", "cluster", "help", "help-all", "setup", "configure", "programs", "build", "planted",
               "install", "package", "archive", "dist", "clean", "format", "board", "alerts", "metrics-page",
-              "release-programs", "heap-sweep", "flakes", "bench", "bench-dist", "bench-page", "bench-wan",
-              "bench-convert"}
+              "commands-page", "release-programs", "heap-sweep", "flakes", "bench", "bench-dist", "bench-page",
+              "bench-wan", "bench-convert"}
 PARTS_OF_OTHERS = {"test-native", "test-all-native", "integration", "soak-steady"}
 ALWAYS = ["ci", "sim", "upgrade", "release-gate"]
 
