@@ -86,7 +86,7 @@ def main():
     keys = number("BENCH_KEYS", 100000)
     parts = os.environ.get("BENCH_PARTS", "ratios etcd go-client cores bulk consensus throughput footprint cluster "
                                           "backup large neighbors grpc-io pipeline value-cost distant across-members "
-                                          "cli commands fleet cities write-cost").split()
+                                          "cli commands fleet cities write-cost polling").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -130,7 +130,7 @@ def main():
             steady_writes.measure(programs, results, numbers("BENCH_RATES", "10 100 1000"))
         if "kubernetes-table" in parts:
             kubernetes_table.measure(programs, results, objects=max(numbers("BENCH_OBJECTS", "150000")))
-        for part in ("ratios", "echo", "builds", "grpc-io"):
+        for part in ("ratios", "polling", "echo", "builds", "grpc-io"):
             if part in parts:
                 paired.measure(part, programs, results, rounds=number("BENCH_PAIRS", 8),
                                seconds=number("BENCH_SECONDS", 3.0), keys=keys)

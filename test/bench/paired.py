@@ -42,27 +42,30 @@ class Row:
     is_contended: bool = False
     is_secure: bool = False
     uses_follower: bool = False
+    rate: int = 0  # requests/s at random moments; 0: as many as possible
     goal: float | None = None  # the least ratio to etcd
 
 
 # Gets come first, because etcd's are slow right after puts.
 ROWS = (
-    Row("gets, one client", "get", 1, 1, goal=1.6),
-    Row("gets, 16 clients", "get", 16, 16, goal=2.4),
+    Row("gets, one client", "get", 1, 1, goal=2.5),
+    Row("gets, 16 clients", "get", 16, 16, goal=3),
     Row("gets, 256 in flight", "get", 256, 4, goal=2.2),
     Row("gets at a follower, one client", "get", 1, 1, uses_follower=True, goal=2.3),
     Row("gets at a follower, 16 clients", "get", 16, 16, uses_follower=True, goal=2.8),
     Row("gets at a follower, 256 in flight", "get", 256, 4, uses_follower=True, goal=2.4),
     Row("gets, 500 connections", "get", 500, 500),
-    Row("puts, one client", "put", 1, 1),
-    Row(f"puts, one client beside {SPINNERS_PER_CORE} busy processes per core", "put", 1, 1, is_contended=True),
-    Row("puts, 16 clients", "put", 16, 16),
+    Row("puts, one client", "put", 1, 1, goal=2),
+    Row(f"puts, one client beside {SPINNERS_PER_CORE} busy processes per core", "put", 1, 1, is_contended=True,
+        goal=1),
+    Row("puts, 16 clients", "put", 16, 16, goal=2.5),
     Row("puts, 256 in flight", "put", 256, 4),
     Row("puts through a follower, 256 in flight", "put", 256, 4, uses_follower=True),
     Row("puts of 100 kB, 16 in flight", "put", 16, 4, value_bytes=100_000),
     Row("gets with mutual TLS and a login, 256 in flight", "get", 256, 4, is_secure=True),
     Row("puts with mutual TLS and a login, 256 in flight", "put", 256, 4, is_secure=True),
 )
+LIGHT_ROWS = (Row("500 gets/s", "get", 16, 1, rate=500), Row("500 puts/s", "put", 16, 1, rate=500))
 
 
 # ---- Clusters ------------------------------------------------------------------------------------
@@ -141,7 +144,7 @@ def run_once(programs, cluster, row, options):
     before = context_switches(cluster)
     with busy_processes(row.is_contended * SPINNERS_PER_CORE * len(os.sched_getaffinity(0))):
         line = programs.load(target, row.op, row.inflight, connections=row.connections, warmup=0.3,
-                             **{"value-bytes": row.value_bytes}, **options)
+                             **{"value-bytes": row.value_bytes}, **({"rate": row.rate} if row.rate else {}), **options)
     line["switches_per_op"] = (context_switches(cluster) - before) / line["calls"]
     if line["errors"]:
         raise RuntimeError(f"{row.name}: requests to {cluster.kind} failed")
@@ -225,6 +228,10 @@ def measure(part, programs, results, **options):
     if part == "builds":
         before = [pathlib.Path(os.environ["BENCH_BEFORE"]) / "phalanx-server", "--etcd"]
         compare(programs, results, commands={"after": ours, "before": before}, **options).print()
+    elif part == "polling":
+        print("bench: goal: at 500 requests/s, polling adds at most 5 % to the CPU time")
+        commands = {"polling": ours, "BUSY_POLL=off": ["env", "BUSY_POLL=off", *ours]}
+        compare(programs, results, commands=commands, rows=LIGHT_ROWS, **options).print()
     elif part in ("ratios", "echo") and not programs.has_etcd():
         print(f"bench: the part {part} needs etcd in PATH")
     elif part == "ratios":

@@ -6,7 +6,8 @@
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
 #   BENCH_LEASE_KEYS=1500000         of the lease that is revoked
 #   BENCH_PARTS="ratios etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors
-#                grpc-io pipeline value-cost distant across-members cli commands fleet cities write-cost kubernetes"
+#                grpc-io pipeline value-cost distant across-members cli commands fleet cities write-cost polling
+#                kubernetes"
 #                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
@@ -16,6 +17,7 @@
 #
 #   ratios       throughput and cost per request beside etcd, in BENCH_PAIRS=8 paired rounds. BENCH_ROWS
 #                selects rows. It counts system calls if perf is installed
+#   polling      CPU time at 500 requests/s, with and without BUSY_POLL
 #   echo         some of those rows for a gRPC server that does nothing: BENCH_ECHO, or this build's. Only
 #                when asked for
 #   etcd         three nodes beside three of etcd: latency, memory, starts and failover
