@@ -308,7 +308,7 @@ def a_stopped_service_fails_the_job_but_holds_nobody_back(story):
     fleet.deploy("green", "nginx is stopped", hosts=fleet.hosts[:2])
     last.run("[ $(systemctl is-active nginx) = inactive ]; systemctl start nginx")
     fleet.wait_for_color(last, "green")
-    wait_until(lambda: fleet.monitor().endswith("exit 0\n"), 60, "that all mirrors have loaded")
+    wait_until(lambda: fleet.monitor().count("loaded") == len(fleet.hosts), 60, "that all mirrors have loaded")
     fleet.first.run("systemctl stop phalanx")
     fleet.shut_down(last)
     fleet.boot(last)
