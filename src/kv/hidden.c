@@ -1,6 +1,6 @@
 #include "kv/hidden.h"
 
-#include "base/prefix.h"
+#include "base/key_name.h"
 #include "kv/setting.h"
 #include "node/hiding.h"
 
@@ -13,7 +13,7 @@ struct search {
 
 struct bytes kv__folder_of(struct bytes path, uint8_t memory[static KEY_BYTES_MAX + 1]) {
     CHECK(path.len <= KEY_BYTES_MAX);
-    if (path.len == 0 || path.data[path.len - 1] == '/')
+    if (key_name_is_folder(path))
         return path;
     memcpy(memory, path.data, path.len);
     memory[path.len] = '/';

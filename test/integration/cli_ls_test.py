@@ -146,7 +146,8 @@ def one_request_lists_a_folder(story):
         pages.append(send())
         return pages[-1]
     relay.interfere = count
-    expect(len(Shell(relay.address).ok("ls", "f").split()) == 100 and len(pages) == 1, len(pages))
+    expect(len(Shell(relay.address).ok("ls", "f/").split()) == 100 and len(pages) == 1, len(pages))
+    expect(len(Shell(relay.address).ok("ls", "f").split()) == 100 and len(pages) == 3, "one more finds no key f")
 
 
 @test

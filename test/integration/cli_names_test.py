@@ -7,7 +7,9 @@ import shlex
 from support import expect, main, test
 from support.backup import Archive, now, start as start_with_backup, wait_until_stored
 from support.mirrors import Site, files_in, write
-from support.shell import ERROR, OK, PRECONDITION, USAGE
+from support.relay import Relay
+from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE, Shell
+from support.story import wait_until
 from support.team import Team
 from support.undo import Operator
 
@@ -80,6 +82,74 @@ def a_colleague_undoes_the_key_and_the_folder_in_their_order(story):
     expect(ann.ok("export", "dns/shop") == b"dns/shop\t1\ndns/shop/www\t2\n")
     expect(ann.json("du", "dns/shop")["keys"] == 2)
     ann.fails(ERROR, "undo", "dns/shop", "-prefix", says=["permission"])
+
+
+def grant(team, name, *permissions):
+    """Returns a user who has only these permissions, where an invitation would cover both parts of a name."""
+    user = team.invite(name, "-read", "unrelated/")
+    for permission in permissions:
+        team.root.ok("role", "grant", name, "readwrite", *permission.split())
+    return user
+
+
+@test
+def a_user_of_only_the_folder_is_refused_nothing(story):
+    team = Team(story)
+    ann = grant(team, "ann", "app/ -prefix", "new/ -prefix")
+    write(team.root, "put app secret", "put app/A 1", "put app-eu/A 2")
+    expect(ann.ok("env", "-timeout", "60s", "app", "--", "printenv", "A") == b"1\n")
+    expect((ann.ok("ls", "app"), ann.ok("export", "app")) == (b"app/A\n", b"app/A\t1\n"))
+    ann.ok("cp", "app", "new")
+    ann.ok("diff", "app", "new", "-check")
+    expect("result=refused" not in team.nodes[0].log())
+    ann.fails(ERROR, "export", "app-eu", says=["permission denied"])
+    wait_until(lambda: "result=refused" in team.nodes[0].log(), 20, "the audit line of a real refusal")
+
+    team.root.ok("role", "grant", "ann", "readwrite", "new")
+    ann.ok("put", "new", "mine")
+    ann.ok("cp", "app", "new", "-delete")
+    expect(ann.ok("get", "new") == b"mine", "a denied key is not taken for a missing one")
+
+
+@test
+def a_user_of_only_the_key_learns_that_it_is_missing(story):
+    team = Team(story)
+    ann = grant(team, "ann", "app/TOKEN")
+    write(team.root, "put app/OTHER 1")
+    env = "env", "-timeout", "60s", "app/TOKEN", "--", "printenv", "TOKEN"
+    for words in env, ("ls", "app/TOKEN"), ("export", "app/TOKEN"), ("export", "app/TOKEN", "-o", "env"):
+        ann.fails(NOT_FOUND, *words)
+    ann.ok("put", "app/TOKEN", "1")
+    expect(ann.ok(*env) == b"1\n")
+
+
+@test
+def many_neighbors_hide_no_part_of_a_name(story):
+    sh = start(story, OWN | {f"dns/shop-{number}": "x" for number in range(120)})
+    expect(column(sh.ok("export", "dns/shop"), 0) == column(sh.ok("ls", "dns/shop"), 0) == sorted(OWN))
+
+
+class CountingRelay(Relay):
+    count = 0
+
+    def service(self, details):
+        self.count += details.method.endswith(("/Range", "/Scan"))
+        return super().service(details)
+
+
+@test
+def a_name_costs_one_read_more_than_its_folder(story):
+    server = story.server().start()
+    Operator(story, server).fill({"staging/A": "1", "prod/A": "1"})
+    relay, files = CountingRelay(story, server.address, None), story.directory / "files"
+    files.mkdir()
+    (files / "A").write_text("1")
+    for line, reads in (("env prod/ -- true", 1), ("env prod -- true", 2), ("cp staging/ prod/", 2),
+                        ("cp staging prod", 4), ("diff staging prod", 5), (f"push {files} prod", 1)):
+        command, *words = line.split()
+        relay.count = 0
+        Shell(relay.address).ok(command, "-timeout", "60s", *words)
+        expect(relay.count == reads, line, relay.count)
 
 
 @test

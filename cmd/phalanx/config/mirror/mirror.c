@@ -200,8 +200,6 @@ static enum cli_exit choose_report_key(struct mirror *m) {
                : CLI_EXIT_USAGE;
 }
 
-/* The prefix c/app means that folder, and not also c/app-secrets/. One that ends with a separator,
- * such as c/app- or app:, is meant to have no slash. */
 /* Whether a directory that no mirror has used yet has a subdirectory of this name. */
 static bool is_new_and_has(const char *directory, const char *name) {
     DIR *entries = opendir(directory);

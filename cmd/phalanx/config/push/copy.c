@@ -119,9 +119,8 @@ static void count_spared(void *context, const struct cli_folder_item *skipped,
 static enum cli_exit deliver(void *context, struct cli_caller *caller) {
     struct copy *c = context;
     struct push_delivery *d = &c->delivery;
+    d->changes.habit = cli_pair_habit(&c->pair);
     enum cli_exit end = check_places(c);
-    if (end == CLI_EXIT_OK)
-        end = cli_pair_check_habit(&c->pair, caller);
     if (end == CLI_EXIT_OK)
         end = check_lengths(d);
     if (end == CLI_EXIT_OK && !d->changes.is_move)
@@ -141,8 +140,9 @@ static enum cli_exit deliver(void *context, struct cli_caller *caller) {
 static enum cli_exit run(const struct cli_invocation *invocation, bool is_move) {
     struct copy c = {0};
     struct push_delivery *d = &c.delivery;
-    c.pair = (struct cli_pair){invocation->flags, invocation->arguments[0],
-                               invocation->arguments[1], &d->source, &d->changes.target};
+    c.pair =
+        (struct cli_pair){invocation->flags, invocation->arguments[0], invocation->arguments[1],
+                          .source = &d->source, .target = &d->changes.target};
     enum cli_exit end = push_delivery_init(d, invocation->command->name, invocation->flags);
     d->changes.is_move = is_move;
     d->changes.visit_kept = count_spared;

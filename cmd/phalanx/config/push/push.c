@@ -74,24 +74,24 @@ static bool read_source(struct push *p) {
     return is_read;
 }
 
-static enum cli_exit check_habit(const struct push *p, struct cli_caller *caller) {
+static struct cli_habit habit_of(const struct push *p) {
     const struct push_delivery *d = &p->delivery;
-    const struct cli_habit habit = {p->path,
-                                    p->target_name,
-                                    &d->source,
-                                    &d->changes.target,
-                                    .is_directory = true,
-                                    .deletes = d->changes.deletes};
-    return cli_habit_check(&habit, caller);
+    return (struct cli_habit){p->path,
+                              p->target_name,
+                              &d->source,
+                              &d->changes.target,
+                              cli_habit_subfolder(p->path, p->target_name),
+                              .is_directory = true,
+                              .deletes = d->changes.deletes};
 }
 
 static enum cli_exit push(void *context, struct cli_caller *caller) {
     struct push *p = context;
     if (!read_source(p) || !may_push(p))
         return CLI_EXIT_ERROR;
-    enum cli_exit end = p->is_env_file ? CLI_EXIT_OK : check_habit(p, caller);
-    if (end == CLI_EXIT_OK)
-        end = push_compare(&p->delivery, caller);
+    if (!p->is_env_file)
+        p->delivery.changes.habit = habit_of(p);
+    enum cli_exit end = push_compare(&p->delivery, caller);
     if (end == CLI_EXIT_OK)
         end = push_commit(&p->delivery, caller);
     if (end == CLI_EXIT_OK && p->stale_count > 0) {

@@ -94,6 +94,7 @@ static enum cli_exit compare_pair(void *context, const struct cli_folder_item *i
     struct cli_changes *c = context;
     bool has_value = item != NULL && !is_skipped(c, item);
     c->stored_count += stored != NULL;
+    cli_habit_note(&c->habit, item, stored);
     if (item != NULL && !has_value && item->lease != 0 && !cli_folder_item_equals(item, stored))
         add_differing(c, cli_place_key(&c->target, item->name, &c->arena));
     if (has_value && (c->is_move || !cli_folder_item_equals(item, stored)))
@@ -128,7 +129,7 @@ enum cli_exit cli_changes_find(struct cli_changes *c, struct cli_caller *caller,
     c->cluster_id = comparison.cluster_id;
     if (c->is_move)
         delete_source(c);
-    return end;
+    return end == CLI_EXIT_OK ? cli_habit_judge(&c->habit) : end;
 }
 
 /* ---- Verifying ------------------------------------------------------------------------------- */

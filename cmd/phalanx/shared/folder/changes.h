@@ -7,6 +7,7 @@
 
 #include "base/failure.h"
 #include "phalanx/shared/folder/commit.h"
+#include "phalanx/shared/folder/habit.h"
 
 /* Gets each key of the target that stays although the source has no value for it. `item` is NULL
  * unless the source has a skipped item of that name. */
@@ -29,6 +30,7 @@ struct cli_changes {
     bool may_split;  /* into several revisions; the commit then reorders the writes */
     bool is_dry_run; /* the commit only checks the size */
     bool wants_old_values;
+    struct cli_habit habit;     /* may stay zeroed */
     cli_kept_visit *visit_kept; /* may be NULL */
     void *context;
 
@@ -52,8 +54,9 @@ struct cli_changes {
     struct arena arena;
 };
 
-/* Compares with the target at `revision`; 0: the newest. Fails as cli_caller_etcd(), and with
- * CLI_EXIT_ERROR if `deletes` is set without `may_empty`, and the source has nothing to write. */
+/* Compares with the target at `revision`; 0: the newest. Fails as cli_caller_etcd() and as
+ * cli_habit_judge(), and with CLI_EXIT_ERROR if `deletes` is set without `may_empty`, and the source
+ * has nothing to write. */
 enum cli_exit cli_changes_find(struct cli_changes *changes, struct cli_caller *caller,
                                int64_t revision);
 

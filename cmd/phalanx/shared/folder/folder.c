@@ -4,6 +4,9 @@
 
 #include <stdlib.h>
 
+/* Without values, even the first page can be long. */
+#define FIRST_PAGE_NAMES 1000
+
 /* ---- Reading --------------------------------------------------------------------------------- */
 
 /* The first response tells the newest revision, but that is current only for one part. */
@@ -100,7 +103,10 @@ enum cli_exit cli_folder_compare(struct cli_comparison *c, struct cli_caller *ca
         return end;
     struct cli_pager *pager =
         cli_place_pager_init(&memory, caller, folder->command, c->place, c->revision);
-    pager->request.range.is_keys_only = c->is_keys_only;
+    if (c->is_keys_only) {
+        pager->request.range.is_keys_only = true;
+        pager->request.range.limit = FIRST_PAGE_NAMES;
+    }
     end = cli_pager_next(pager, &stored);
     c->revision = pager->request.range.revision;
     c->cluster_id = pager->page.cluster_id;

@@ -4,15 +4,6 @@
 
 #include <stdlib.h>
 
-struct evidence {
-    struct bytes subfolder;
-    const struct cli_place *target;
-    bool source_has_subfolder, target_has_subfolder;
-    bool source_has_top_keys, target_has_top_keys; /* outside any subfolder */
-    bool target_has_folders;
-    bool has_common_name;
-};
-
 static struct bytes last_name(const char *path) {
     size_t end = strlen(path);
     while (end > 0 && path[end - 1] == '/')
@@ -58,44 +49,55 @@ enum cli_exit cli_habit_refuse(const char *command, const char *source_name,
     return CLI_EXIT_USAGE;
 }
 
-static enum cli_exit note(void *context, const struct cli_folder_item *item,
-                          const struct kv_item *stored) {
-    struct evidence *e = context;
-    struct bytes name = item ? item->name : cli_place_name(e->target, stored->key);
-    if (cli_place_is_both(e->target) && name.len > 0)
+static bool is_in_doubt(const struct cli_habit *h) {
+    return h->subfolder != NULL && h->source->count > 0 && !h->target->is_key;
+}
+
+void cli_habit_note(struct cli_habit *h, const struct cli_folder_item *item,
+                    const struct kv_item *stored) {
+    if (!is_in_doubt(h))
+        return;
+    const struct bytes subfolder = bytes_of_text(h->subfolder);
+    struct bytes name = item ? item->name : cli_place_name(h->target, stored->key);
+    if (cli_place_is_both(h->target) && name.len > 0)
         name = bytes_of(name.data + 1, name.len - 1); /* without the folder's slash */
-    bool is_in_subfolder = name.len > e->subfolder.len && key_name_selects(e->subfolder, name);
-    e->source_has_subfolder |= item && is_in_subfolder;
-    e->target_has_subfolder |= stored && is_in_subfolder;
+    bool is_in_subfolder = name.len > subfolder.len && key_name_selects(subfolder, name);
+    h->source_has_subfolder |= item && is_in_subfolder;
+    h->target_has_subfolder |= stored && is_in_subfolder;
     bool is_top = name.len == 0 || memchr(name.data, '/', name.len) == NULL;
-    e->source_has_top_keys |= item && is_top;
-    e->target_has_top_keys |= stored && is_top;
-    e->target_has_folders |= stored && !is_top;
-    e->has_common_name |= item && stored;
-    return CLI_EXIT_OK;
+    h->source_has_top_keys |= item && is_top;
+    h->target_has_top_keys |= stored && is_top;
+    h->target_has_folders |= stored && !is_top;
+    h->has_common_name |= item && stored;
 }
 
 /* Pipelines push unrelated files into one folder, and rename all of them, so a directory needs
  * stronger evidence. */
-static bool looks_like_parent(const struct cli_habit *h, const struct evidence *e) {
-    if (e->target_has_subfolder && !e->source_has_subfolder)
+static bool looks_like_parent(const struct cli_habit *h) {
+    if (h->target_has_subfolder && !h->source_has_subfolder)
         return true;
-    if (e->has_common_name || !(e->target_has_top_keys || e->target_has_folders))
+    if (h->has_common_name || !(h->target_has_top_keys || h->target_has_folders))
         return false;
     if (h->is_directory)
-        return h->deletes && e->source_has_top_keys && !e->target_has_top_keys;
-    return e->target_has_folders || key_name_is_folder(bytes_of_text(h->target_name));
+        return h->deletes && h->source_has_top_keys && !h->target_has_top_keys;
+    return h->target_has_folders || key_name_is_folder(bytes_of_text(h->target_name));
 }
 
-enum cli_exit cli_habit_check(const struct cli_habit *h, struct cli_caller *caller) {
-    const char *subfolder = cli_habit_subfolder(h->source_name, h->target_name);
-    if (subfolder == NULL || h->source->count == 0 || h->target->is_key)
+enum cli_exit cli_habit_judge(const struct cli_habit *h) {
+    if (!looks_like_parent(h))
         return CLI_EXIT_OK;
-    struct evidence e = {bytes_of_text(subfolder), .target = h->target};
-    struct cli_comparison comparison = {h->source, h->target, .visit = note, .context = &e,
-                                        .is_keys_only = true};
-    enum cli_exit end = cli_folder_compare(&comparison, caller);
-    if (end != CLI_EXIT_OK || !looks_like_parent(h, &e))
-        return end;
     return cli_habit_refuse(h->source->command, h->source_name, h->target_name);
+}
+
+static enum cli_exit note_pair(void *context, const struct cli_folder_item *item,
+                               const struct kv_item *stored) {
+    cli_habit_note(context, item, stored);
+    return CLI_EXIT_OK;
+}
+
+enum cli_exit cli_habit_check(struct cli_habit *h, struct cli_caller *caller) {
+    struct cli_comparison comparison = {h->source, h->target, .visit = note_pair, .context = h,
+                                        .is_keys_only = true};
+    enum cli_exit end = is_in_doubt(h) ? cli_folder_compare(&comparison, caller) : CLI_EXIT_OK;
+    return end == CLI_EXIT_OK ? cli_habit_judge(h) : end;
 }

@@ -5,7 +5,6 @@
 #include "phalanx/output/output.h"
 #include "phalanx/shared/context.h"
 #include "phalanx/shared/context_file.h"
-#include "phalanx/shared/folder/habit.h"
 #include "phalanx/shared/past/origin.h"
 
 #include <stdlib.h>
@@ -30,12 +29,15 @@ struct cli_flags cli_source_flags(const struct cli_flags *flags) {
     return from;
 }
 
-/* A live A is read at a revision that is current for B too, so that `diff` can read B at it. */
+/* If B has a key, it matters whether A's is missing or denied. Another cluster is read before B. */
 static enum cli_exit read_source(void *context, struct cli_caller *caller) {
     struct run *run = context;
     const struct cli_pair *pair = run->pair;
-    run->a = (struct cli_survey){caller, pair->source->command,
-                                 .current_revision = run->b.current_revision};
+    run->a =
+        (struct cli_survey){caller, pair->source->command,
+                            .is_quick = !pair->flags->from_context && run->b.key != CLI_PRESENT,
+                            .is_joint = pair->is_joint,
+                            .current_revision = pair->is_joint ? run->b.current_revision : 0};
     enum cli_exit end = cli_revision_find(caller, run->a.command, pair->flags, &run->a.revision);
     if (end == CLI_EXIT_OK)
         end = cli_place_narrow(&pair->source->place, &run->a);
@@ -133,7 +135,8 @@ static enum cli_exit match_places(const struct run *run) {
 
 static enum cli_exit run_body(void *context, struct cli_caller *caller) {
     struct run *run = context;
-    run->b = (struct cli_survey){caller, .command = run->pair->source->command};
+    run->b = (struct cli_survey){caller, run->pair->source->command, .is_quick = true,
+                                 .is_joint = run->pair->is_joint};
     enum cli_exit end = cli_place_narrow(run->pair->target, &run->b);
     if (end == CLI_EXIT_OK && run->pair->flags->from_context == NULL)
         end = read_source(run, caller);
@@ -157,8 +160,10 @@ enum cli_exit cli_pair_run(const struct cli_pair *pair, cli_body *body, void *co
     return end == CLI_EXIT_OK ? cli_caller_run(pair->flags, run_body, &run) : end;
 }
 
-enum cli_exit cli_pair_check_habit(const struct cli_pair *pair, struct cli_caller *caller) {
-    const struct cli_habit habit = {pair->source_name, pair->target_name, pair->source,
-                                    .target = pair->target};
-    return pair->flags->is_prefix ? CLI_EXIT_OK : cli_habit_check(&habit, caller);
+struct cli_habit cli_pair_habit(const struct cli_pair *pair) {
+    return (struct cli_habit){pair->source_name, pair->target_name, pair->source, pair->target,
+                              .subfolder =
+                                  pair->flags->is_prefix
+                                      ? NULL
+                                      : cli_habit_subfolder(pair->source_name, pair->target_name)};
 }

@@ -3,12 +3,13 @@
 #ifndef PHALANX_CLI_PAIR_H
 #define PHALANX_CLI_PAIR_H
 
-#include "phalanx/shared/folder/folder.h"
+#include "phalanx/shared/folder/habit.h"
 
 struct cli_pair {
     const struct cli_flags *flags;
     const char *source_name;
     const char *target_name;
+    bool is_joint; /* B will be read at the revision of A, so that must be current for both */
     /* Results. */
     struct cli_folder
         *source;              /* read as -from-context, -rev, -time and -before say; may be empty */
@@ -19,7 +20,7 @@ struct cli_pair {
 enum cli_exit cli_pair_run(const struct cli_pair *pair, cli_body *body, void *context);
 
 /* For `body`: see habit.h. */
-enum cli_exit cli_pair_check_habit(const struct cli_pair *pair, struct cli_caller *caller);
+struct cli_habit cli_pair_habit(const struct cli_pair *pair);
 
 /* Whether A is read from the current state of B's cluster. */
 bool cli_source_is_live(const struct cli_flags *flags);

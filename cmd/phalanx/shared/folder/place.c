@@ -2,6 +2,9 @@
 
 #include "phalanx/output/output.h"
 
+/* Neighbors such as X-eu/ sort between the key X and the folder X/. */
+#define GLANCE_ENTRIES 100
+
 enum cli_exit cli_place_of_name(struct cli_place *place, const char *command, struct bytes name,
                                 bool is_prefix) {
     if (!cli_place_init(place, name, true))
@@ -76,6 +79,46 @@ struct bytes cli_place_name(const struct cli_place *place, struct bytes key) {
 
 /* ---- What exists ----------------------------------------------------------------------------- */
 
+static enum cli_sight sight_of(struct bytes name, const struct kv_response *page) {
+    bool has_key = page->item_count > 0 && bytes_equal(page->items[0].key, name);
+    bool has_folder =
+        page->folder_count > 0 && key_name_selects(name, page->folders[page->folder_count - 1]);
+    if (page->next.len > 0 || (has_key && has_folder))
+        return CLI_UNCLEAR;
+    if (has_key)
+        return CLI_SEES_ONLY_KEY;
+    return has_folder ? CLI_SEES_ONLY_FOLDER : CLI_SEES_NOTHING;
+}
+
+enum cli_exit cli_place_glance(struct cli_caller *caller, const char *command, struct bytes name,
+                               bool is_stale, enum cli_sight *ret_sight, int64_t *ret_revision) {
+    struct cli_place folder;
+    uint8_t span_end[KEY_BYTES_MAX];
+    CHECK(!key_name_is_folder(name) && cli_place_init(&folder, name, false));
+    const struct kv_request request = {.operation = KV_SCAN,
+                                       .prefix = name,
+                                       .end = cli_place_span(&folder, span_end).end,
+                                       .delimiter = bytes_of_text("/"),
+                                       .is_keys_only = true,
+                                       .limit = GLANCE_ENTRIES,
+                                       .is_stale = is_stale};
+    struct kv_response page = {0};
+    cli_caller_expect(caller, RPC_PERMISSION_DENIED);
+    cli_caller_expect(caller, RPC_UNIMPLEMENTED); /* by etcd, or by its proxy */
+    enum cli_exit end = cli_caller_kv(caller, command, &request, &page);
+    enum rpc_code code = cli_caller_code(caller);
+    if (end != CLI_EXIT_OK && code != RPC_PERMISSION_DENIED && code != RPC_UNIMPLEMENTED)
+        return end;
+    *ret_sight = end == CLI_EXIT_OK ? sight_of(name, &page) : CLI_UNCLEAR;
+    *ret_revision = end == CLI_EXIT_OK ? page.revision : 0;
+    return CLI_EXIT_OK;
+}
+
+static void note_revision(struct cli_survey *s, int64_t revision) {
+    if (s->revision == 0 && revision > s->current_revision)
+        s->current_revision = revision;
+}
+
 static enum cli_exit probe(const struct cli_place *part, struct cli_survey *s) {
     uint8_t span_end[KEY_BYTES_MAX];
     enum cli_presence *presence = part->is_key ? &s->key : &s->folder;
@@ -92,24 +135,39 @@ static enum cli_exit probe(const struct cli_place *part, struct cli_survey *s) {
         return cli_caller_code(s->caller) == RPC_PERMISSION_DENIED ? CLI_EXIT_OK : end;
     }
     *presence = response.result.item_count > 0 ? CLI_PRESENT : CLI_ABSENT;
-    if (s->revision == 0 && response.revision > s->current_revision)
-        s->current_revision = response.revision;
+    note_revision(s, response.revision);
     return CLI_EXIT_OK;
 }
 
-/* The revision of a missing key is current for all keys that begin with it. So a quick survey is
- * current for the folder too. */
+/* A glance cannot look at the past, or tell a missing part from a denied one. */
+static enum cli_exit probe_both(const struct cli_place *key, const struct cli_place *folder,
+                                struct cli_survey *s) {
+    enum cli_sight sight = CLI_UNCLEAR;
+    enum cli_exit end = CLI_EXIT_OK;
+    int64_t revision = 0;
+    if (s->is_quick && s->revision == 0)
+        end =
+            cli_place_glance(s->caller, s->command, cli_place_path(key), false, &sight, &revision);
+    if (end != CLI_EXIT_OK)
+        return end;
+    note_revision(s, revision);
+    if (sight == CLI_SEES_ONLY_KEY || sight == CLI_SEES_ONLY_FOLDER) {
+        *(sight == CLI_SEES_ONLY_KEY ? &s->key : &s->folder) = CLI_PRESENT;
+        return CLI_EXIT_OK;
+    }
+    end = probe(folder, s);
+    bool needs_key = sight == CLI_UNCLEAR || s->folder == CLI_DENIED;
+    return end == CLI_EXIT_OK && needs_key ? probe(key, s) : end;
+}
+
 enum cli_exit cli_place_narrow(struct cli_place *place, struct cli_survey *s) {
     struct cli_place parts[CLI_PLACE_PARTS_MAX];
-    size_t count = cli_place_parts(place, parts);
     s->key = s->folder = CLI_NOT_PROBED;
     if (s->revision != 0)
         s->current_revision = s->revision;
-    enum cli_exit end = probe(&parts[0], s);
-    if (end != CLI_EXIT_OK || count == 1)
-        return end;
-    if (!s->is_quick || s->key != CLI_ABSENT)
-        end = probe(&parts[1], s);
+    if (cli_place_parts(place, parts) == 1)
+        return s->is_quick && !s->is_joint && !place->is_key ? CLI_EXIT_OK : probe(place, s);
+    enum cli_exit end = probe_both(&parts[0], &parts[1], s);
     if (s->key == CLI_PRESENT && s->folder == CLI_PRESENT)
         return end;
     bool is_key = s->key == CLI_PRESENT || (s->key == CLI_ABSENT && s->folder == CLI_DENIED);

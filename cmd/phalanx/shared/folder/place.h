@@ -55,6 +55,14 @@ struct bytes cli_place_name(const struct cli_place *place, struct bytes key);
 
 /* ---- What exists ----------------------------------------------------------------------------- */
 
+enum cli_sight { CLI_UNCLEAR, CLI_SEES_NOTHING, CLI_SEES_ONLY_KEY, CLI_SEES_ONLY_FOLDER };
+
+/* Finds in one request which parts of a name have keys that the user may read. Unlike a read of a
+ * part, that leaves no refusal in the audit log of a user who may read only the other part.
+ * `ret_revision` is current for both. Fails as cli_caller_kv(), but not for a denial. */
+enum cli_exit cli_place_glance(struct cli_caller *caller, const char *command, struct bytes name,
+                               bool is_stale, enum cli_sight *ret_sight, int64_t *ret_revision);
+
 enum cli_presence { CLI_NOT_PROBED, CLI_ABSENT, CLI_PRESENT, CLI_DENIED };
 
 /* The caller sets the first fields, and zeroes the others. */
@@ -62,12 +70,13 @@ struct cli_survey {
     struct cli_caller *caller;
     const char *command;
     int64_t revision; /* at which to look; 0: the newest */
-    bool is_quick;    /* saves a request: a missing key is taken to mean the folder */
+    bool is_quick;    /* saves requests: a part stays CLI_NOT_PROBED if the result is clear */
+    bool is_joint;    /* several places will be read at one revision, so each needs a request */
 
     enum cli_presence key, folder; /* of the last place */
     /* Includes every acknowledged write to all places so far, so read them all at this revision.
      * That of a single read would not do: under a read rule, a member is current only for the keys
-     * that were read. It equals `revision` unless that is 0. */
+     * that were read. It equals `revision` unless that is 0, and stays 0 without a request. */
     int64_t current_revision;
 };
 

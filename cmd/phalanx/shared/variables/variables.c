@@ -94,7 +94,8 @@ enum cli_exit cli_variables_add(struct cli_variables *v, const struct cli_folder
 
 enum cli_exit cli_variables_find(struct cli_variables *v, struct cli_caller *caller,
                                  struct cli_folder *folders) {
-    struct cli_survey survey = {caller, v->command, v->revision, .is_quick = true};
+    struct cli_survey survey = {caller, v->command, v->revision, .is_quick = true,
+                                .is_joint = v->name_count > 1};
     enum rpc_code expected = v->expects_compaction ? RPC_OUT_OF_RANGE : RPC_OK;
     enum cli_exit end = CLI_EXIT_OK;
     for (size_t i = 0; end == CLI_EXIT_OK && i < v->name_count; i++) {
@@ -104,10 +105,9 @@ enum cli_exit cli_variables_find(struct cli_variables *v, struct cli_caller *cal
         if (end == CLI_EXIT_OK)
             end = cli_place_narrow(&folders[i].place, &survey);
     }
-    v->revision = survey.current_revision;
     for (size_t i = 0; end == CLI_EXIT_OK && i < v->name_count; i++) {
         cli_caller_expect(caller, expected);
-        end = cli_folder_read(&folders[i], caller, v->revision);
+        end = cli_folder_read(&folders[i], caller, survey.current_revision);
     }
     return end;
 }

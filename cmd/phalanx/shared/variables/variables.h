@@ -14,7 +14,7 @@ struct cli_variables {
     const char *command;      /* for messages */
     const char *const *names; /* the arguments X */
     size_t name_count;
-    int64_t revision;        /* at which to read; 0: the newest. Afterward, the one that was read */
+    int64_t revision;        /* at which to read; 0: the newest */
     bool expects_compaction; /* RPC_OUT_OF_RANGE is not logged */
 
     char **items; /* each is NAME=value. Those of the last argument come first */
