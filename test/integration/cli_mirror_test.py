@@ -222,7 +222,7 @@ def logs_each_update_with_the_last_change_under_its_prefix(story):
 
 
 @test
-def a_prefix_means_the_folder_unless_it_ends_with_a_separator(story):
+def a_name_means_the_folder_unless_the_flag_asks_for_a_prefix(story):
     sh, out = Shell(story.server().start().address), story.directory / "out"
     write(sh, "put c/app 1", "put c/app/a 1", "put c/app-secrets/password 1")
     write(sh, *(f"put c/app/{name} x" for name in FILLER))
