@@ -43,8 +43,6 @@ static void start_with_good_values(struct world *w, struct host *host) {
 
 static void choose(struct world *w, struct host *host) {
     host->step = turn_choose(&host->turn);
-    if (host->step != TURN_WRITE)
-        host->turn.verdict = TURN_NO_VERDICT;
     if (host->step == TURN_GO)
         check_restart(w, host);
     host->phase = host->step == TURN_WRITE ? WRITES : host->step == TURN_GO ? RESTARTS : WAITS;
@@ -56,6 +54,7 @@ static void read_lane(struct world *w, size_t index) {
     struct host *host = &w->hosts[index];
     struct turn_folder *folder = &host->folders[host->folder];
     folder->has_key = w->folders[host->folder].key_leases[index] == host->lease;
+    host->key_revisions[host->folder] = w->folders[host->folder].key_revisions[index];
     folder->is_lane_busy =
         store_has_other_key(w, host->folder, turn_lane(folder, host->key), host->lease);
     host->phase = READS_RECORD;
@@ -69,6 +68,7 @@ static void write_plan(struct world *w, size_t index) {
     for (size_t i = 0; i < w->folder_count; i++) {
         const struct turn_folder *folder = &host->folders[i];
         plan.folders[i] = *folder;
+        plan.key_revisions[i] = host->key_revisions[i];
         plan.record_revisions[i] = host->record_revisions[i];
         if (folder->write != TURN_KEEP && folder->write != TURN_DELETE)
             plan.records[i] = turn_new_record(&host->turn, folder);

@@ -20,6 +20,7 @@ static void set_record(struct world *w, size_t folder, struct turn_record record
 
 static void set_key(struct world *w, size_t folder, size_t owner, int64_t lease) {
     w->folders[folder].key_leases[owner] = lease;
+    w->folders[folder].key_revisions[owner] = lease != 0 ? w->revision : 0;
     for (size_t i = 0; i < w->host_count; i++) {
         struct host *host = &w->hosts[i];
         const struct turn_lane lane = turn_lane(&host->folders[folder], host->key);
@@ -48,7 +49,9 @@ static bool may_apply(const struct world *w, const struct plan *plan) {
     for (size_t i = 0; i < w->folder_count; i++) {
         const struct turn_folder *folder = &plan->folders[i];
         bool takes_key = folder->wants_key && !folder->has_key;
+        bool frees_key = folder->has_key && !folder->wants_key;
         if (w->folders[i].record_revision != plan->record_revisions[i] ||
+            (frees_key && w->folders[i].key_revisions[plan->host] != plan->key_revisions[i]) ||
             (takes_key && store_has_other_key(w, i, turn_lane(folder, host->key), 0)) ||
             ((takes_key || folder->write == TURN_CLAIM) && plan->lease != host->lease))
             return false;
@@ -64,8 +67,7 @@ void store_apply(struct world *w, const struct plan *plan) {
         const struct turn_folder *folder = &plan->folders[i];
         if (folder->write != TURN_KEEP)
             set_record(w, i, plan->records[i], folder->write == TURN_CLAIM ? plan->lease : 0);
-        bool is_own = w->folders[i].key_leases[plan->host] == plan->lease;
-        if (folder->wants_key != folder->has_key && (folder->wants_key || is_own))
+        if (folder->wants_key != folder->has_key)
             set_key(w, i, plan->host, folder->wants_key ? plan->lease : 0);
     }
 }

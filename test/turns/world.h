@@ -16,6 +16,7 @@ struct plan {
     int64_t lease;
     struct turn_folder folders[FOLDERS_MAX];
     int64_t record_revisions[FOLDERS_MAX];
+    int64_t key_revisions[FOLDERS_MAX];
     struct turn_record records[FOLDERS_MAX];
 };
 
@@ -30,6 +31,7 @@ struct host {
     bool is_woken;
     int64_t read_revision;
     int64_t record_revisions[FOLDERS_MAX];
+    int64_t key_revisions[FOLDERS_MAX];
     struct turn_folder folders[FOLDERS_MAX];
     struct turn_host turn;
     enum turn_step step;
@@ -42,6 +44,7 @@ struct shared_folder {
     int64_t record_revision;
     int64_t record_lease;
     int64_t key_leases[HOSTS_MAX]; /* 0: the host has no key */
+    int64_t key_revisions[HOSTS_MAX];
     /* The truth about each version. A version of the last folder may cure a bad one of the first. */
     bool is_bad[VERSIONS_MAX];
     bool is_cure[VERSIONS_MAX];

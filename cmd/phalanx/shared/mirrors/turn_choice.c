@@ -130,6 +130,7 @@ enum turn_step turn_choose(struct turn_host *host) {
     plan_verdict(host);
     if (host->verdict != TURN_NO_VERDICT && after_plan(host, TURN_DONE) == TURN_WRITE)
         return TURN_WRITE;
+    host->verdict = TURN_NO_VERDICT; /* it must not pass the next claim */
     if (find_changed(host, NULL) == NULL)
         return after_plan(host, TURN_DONE);
     host->obstacle = find_changed(host, is_rejected);

@@ -70,7 +70,7 @@ struct turn_host {
     enum turn_condition condition;
     bool is_settled;           /* the folders have stopped changing */
     bool is_resting;           /* after a turn without a verdict, the others go first */
-    enum turn_verdict verdict; /* of the last turn, until a step other than TURN_WRITE */
+    enum turn_verdict verdict; /* of the last turn, until turn_choose() finds it written */
     uint64_t tried;            /* the combination of that turn */
     /* From turn_choose(): the folder whose record holds this host back, or NULL. */
     const struct turn_folder *obstacle;
@@ -84,8 +84,9 @@ enum turn_step {
     TURN_GO,    /* apply the newest versions, and set the verdict */
 };
 
-/* A plan is one transaction. It requires that the records are unchanged, and that the lane of each
- * new key is empty. No record may be newer than the host's read of the folders. */
+/* A plan is one transaction. It requires that the records and the keys that it deletes are
+ * unchanged, and that the lane of each new key is empty. No record may be newer than the host's
+ * read of the folders. */
 enum turn_step turn_choose(struct turn_host *host);
 
 /* Of the newest versions. */

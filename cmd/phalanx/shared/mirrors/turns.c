@@ -109,6 +109,8 @@ static enum cli_exit read_lane(struct mirror_turns *t, struct cli_caller *caller
     folder->has_key = folder->is_lane_busy = false;
     for (size_t i = 0; end == CLI_EXIT_OK && i < response.result.item_count; i++) {
         bool is_own = lease != 0 && response.result.items[i].lease == lease;
+        if (is_own)
+            keys->own_revision = response.result.items[i].mod_revision;
         folder->has_key |= is_own;
         folder->is_lane_busy |= !is_own;
     }
@@ -179,6 +181,7 @@ static enum cli_exit add_folder(struct plan *plan, const struct mirror_turns *t,
         require(plan, lane_span(keys), 0);
         add_put(plan, keys->own, bytes_of_text(t->host_name), plan->lease);
     } else if (folder->has_key && !folder->wants_key) {
+        require(plan, (struct kv_span){.key = bytes_of_text(keys->own)}, keys->own_revision);
         add_delete(plan, keys->own);
     }
     if (folder->write == TURN_DELETE)
@@ -268,7 +271,6 @@ enum cli_exit mirror_turns_advance(struct mirror_turns *t, struct cli_caller *ca
     t->may_hold_keys = t->step != TURN_DONE && t->step != TURN_SKIP;
     if (t->step == TURN_WRITE)
         return write_plan(t, caller, lease);
-    t->host.verdict = TURN_NO_VERDICT;
     if (t->step == TURN_SKIP && !was_skipped)
         explain_skip(t);
     return CLI_EXIT_OK;

@@ -16,6 +16,7 @@ struct mirror_turn_keys {
     int64_t record_revision; /* 0: there is no record */
     /* A host's key is that of the record, a dash and eight hexadecimal digits. */
     char own[KEY_BYTES_MAX + 1];
+    int64_t own_revision; /* a late request must not delete the key of a later turn */
     char lane_start[KEY_BYTES_MAX + 1];
     char lane_end[KEY_BYTES_MAX + 1];
 };
