@@ -43,9 +43,10 @@ static bool lacks_claim(const struct turn_host *host, const struct turn_folder *
     return !has_passed(folder) && !(folder->owns_record && is_about_newest(host, folder));
 }
 
+/* The own key proves nothing: a late request may have created it for a narrower lane. */
 static bool is_blocked(const struct turn_host *host, const struct turn_folder *folder) {
     (void)host;
-    return folder->is_lane_busy && !folder->has_key;
+    return folder->is_lane_busy;
 }
 
 static bool needs_key(const struct turn_host *host, const struct turn_folder *folder) {
