@@ -87,9 +87,9 @@ bool rpc_call_wants_members(const struct rpc_call *call) {
     return true;
 }
 
-bool rpc_call_is_forwarded(const struct rpc_call *call) {
+bool rpc_call_may_be_forwarded(const struct rpc_call *call) {
     (void)call;
-    return false;
+    return true;
 }
 
 /* The operator finds the leader. */
@@ -104,6 +104,16 @@ void forwarder_send_call(struct forwarder *forwarder, struct rpc_call *call, uin
 bool peers_is_open(const struct peers *peers, raft_id id) {
     const struct node *peer = world_find(id);
     return peer && ((const struct node *)peers)->from[peer->number].connection != 0;
+}
+
+/* There are no detours, so only a move of the leader serves a member behind a broken link. */
+bool peers_reaches(const struct peers *peers, raft_id id) {
+    return peers_is_open(peers, id);
+}
+
+raft_id peers_next_hop(struct peers *peers, raft_id leader, struct rpc_call *call, bool is_write) {
+    (void)peers, (void)call, (void)is_write;
+    return leader;
 }
 
 const char *peers_name(const struct peers *peers, raft_id id) {
