@@ -305,6 +305,7 @@ static bool await_start(struct rpc_call *call) {
 
 void rpc__call_begin(struct rpc_call *call) {
     call->users_version = atomic_load(&call->queue->server->users_version);
+    rpc__detour_find(call);
     if (refuse_by_row(call) || await_start(call))
         return;
     if (!is_for_all(call)) {

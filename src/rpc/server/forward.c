@@ -23,9 +23,14 @@ void rpc_call_set_forwarder(struct rpc_call *call, struct raft_forwarder forward
     call->forwarder = forwarder;
 }
 
+void rpc__detour_find(struct rpc_call *call) {
+    struct bytes way = rpc__metadata_find(&call->metadata, RPC__FORWARDED);
+    if (bytes_equal(way, bytes_of_text(TO_RELAY)) && rpc__is_from_member(call))
+        call->is_on_detour = true;
+}
+
 bool rpc_call_is_on_detour(const struct rpc_call *call) {
-    return call->is_on_detour || bytes_equal(rpc__metadata_find(&call->metadata, RPC__FORWARDED),
-                                             bytes_of_text(TO_RELAY));
+    return call->is_on_detour;
 }
 
 bool rpc_call_may_be_forwarded(const struct rpc_call *call) {

@@ -18,6 +18,10 @@ void rpc__sender_find(struct rpc_call *call);
 /* Whether a call of its own has the ticket of a member that is linked to this node. */
 bool rpc__is_from_member(const struct rpc_call *call);
 
+/* Notes whether a member has sent a call of its own on a detour. That still holds if the member's
+ * link closes before the response. Queue's thread. */
+void rpc__detour_find(struct rpc_call *call);
+
 /* What a node says of the sender when it forwards a call; empty for a read. Borrows `memory`. */
 #define RPC__SENDER_BYTES_MAX (4 + IP_V6_BYTES + KEY_BYTES_MAX + KV_MESSAGE_BYTES_MAX)
 struct bytes rpc__sender_encode(const struct rpc_call *call,

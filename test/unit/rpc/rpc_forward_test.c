@@ -8,9 +8,12 @@
 
 #include <cmocka.h>
 
-#include "rpc/client/client.h"
+#include "rpc/client/client_internal.h"
 #include "rpc/server/server.h"
+#include "rpc/server/state.h"
 #include "rpc/services.h"
+#include "rpc/transport/checksum.h"
+#include "rpc/transport/metadata.h"
 #include "support/listener.h"
 
 #include <pthread.h>
@@ -31,6 +34,7 @@ static struct {
     struct rpc_change change; /* the newest */
     size_t forwarded_count;
     size_t direct_count;
+    bool may_be_forwarded; /* the newest */
 } leader = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* What it answers from now on. */
@@ -62,6 +66,13 @@ static size_t not_forwarded(void) {
     return is;
 }
 
+static bool newest_may_be_forwarded(void) {
+    pthread_mutex_lock(&leader.lock);
+    bool is_so = leader.may_be_forwarded;
+    pthread_mutex_unlock(&leader.lock);
+    return is_so;
+}
+
 static struct rpc_change newest_change(void) {
     pthread_mutex_lock(&leader.lock);
     struct rpc_change is = leader.change;
@@ -71,6 +82,7 @@ static struct rpc_change newest_change(void) {
 
 /* With the lock. */
 static void count(const struct rpc_call *call) {
+    leader.may_be_forwarded = rpc_call_may_be_forwarded(call);
     if (rpc_call_is_forwarded(call))
         leader.forwarded_count++;
     else
@@ -344,6 +356,89 @@ static void a_client_s_own_request_carries_no_mark(void **state) {
     rpc_client_free(direct);
 }
 
+/* ---- The marks of a forwarded call ----------------------------------------------------------- */
+
+#define GET "/phalanx.v1.KVService/Get"
+#define TRANSFER "/phalanx.v1.ClusterService/TransferLeadership"
+#define GET_BODY "\x0a\x03key"
+#define TICKET "0123456789abcdef0123456789abcdef"
+
+struct marked_call {
+    const char *path;
+    const char *body;
+    const char *way;
+    const char *checksum_of; /* NULL: it has no checksum */
+    bool is_from_member;     /* the leader trusts the link that has its ticket */
+};
+
+static grpc_metadata mark(const char *key, const char *value) {
+    return (grpc_metadata){.key = grpc_slice_from_static_string(key),
+                           .value = grpc_slice_from_static_string(value)};
+}
+
+static enum rpc_code send_to_leader(struct marked_call call) {
+    struct rpc__linked_node node = {.is_trusted = call.is_from_member, .ticket = TICKET};
+    grpc_metadata marks[3] = {mark(RPC__FORWARDED, call.way), mark(RPC__TICKET, TICKET)};
+    size_t count = 2;
+    if (call.checksum_of)
+        marks[count++] = rpc__checksum_metadata(bytes_of_text(call.checksum_of));
+    char address[64];
+    struct rpc_queue *queue;
+    struct rpc_client *sender;
+    struct rpc_completion completion;
+    address_of(leads, address);
+    assert_int_equal(rpc_queue_new(&queue), STATUS_OK);
+    assert_int_equal(rpc_client_new_on(queue, address, &sender), STATUS_OK);
+    rpc__linked_nodes_add(&leads->linked_nodes, &node);
+    assert_int_equal(rpc__client_start(sender, call.path, grpc_slice_from_static_string(call.body),
+                                       PATIENCE_MS, marks, count, NULL),
+                     STATUS_OK);
+    assert_int_equal(rpc_queue_next(queue, PATIENCE_MS, &completion), STATUS_OK);
+    rpc__linked_nodes_remove(&leads->linked_nodes, &node);
+    grpc_slice_unref(marks[count - 1].value);
+    rpc_client_free(sender);
+    rpc_queue_free(queue);
+    return completion.outcome.code;
+}
+
+static void a_member_s_request_needs_its_checksum(void **state) {
+    (void)state;
+    struct marked_call call = {.path = GET, .body = GET_BODY, .way = "1", .is_from_member = true};
+    assert_int_equal(send_to_leader(call), RPC_UNAVAILABLE);
+    call.checksum_of = "another body";
+    assert_int_equal(send_to_leader(call), RPC_UNAVAILABLE);
+    assert_int_equal(forwarded(), 0);
+    call.checksum_of = GET_BODY;
+    assert_int_equal(send_to_leader(call), RPC_OK);
+}
+
+static void a_client_s_request_and_a_transfer_need_no_checksum(void **state) {
+    (void)state;
+    const struct marked_call get = {.path = GET, .body = GET_BODY, .way = "1"};
+    const struct marked_call transfer = {.path = TRANSFER,
+                                         .body = "",
+                                         .way = "1",
+                                         .is_from_member = true};
+    assert_int_equal(send_to_leader(get), RPC_OK);
+    assert_int_equal(send_to_leader(transfer), RPC_OK);
+}
+
+static void only_a_member_s_detour_is_forwarded_again(void **state) {
+    (void)state;
+    struct marked_call call = {.path = GET,
+                               .body = GET_BODY,
+                               .way = "detour",
+                               .checksum_of = GET_BODY};
+    assert_int_equal(send_to_leader(call), RPC_OK);
+    assert_false(newest_may_be_forwarded());
+    call.is_from_member = true;
+    assert_int_equal(send_to_leader(call), RPC_OK);
+    assert_true(newest_may_be_forwarded());
+    call.way = "1";
+    assert_int_equal(send_to_leader(call), RPC_OK);
+    assert_false(newest_may_be_forwarded());
+}
+
 /* ---- Members ------------------------------------------------------------------------------- */
 
 static void carries_each_change(void **state) {
@@ -461,6 +556,9 @@ int main(void) {
         TEST(hands_back_each_status_with_its_mark),
         TEST(a_leader_that_is_gone_is_unavailable),
         TEST(a_client_s_own_request_carries_no_mark),
+        TEST(a_member_s_request_needs_its_checksum),
+        TEST(a_client_s_request_and_a_transfer_need_no_checksum),
+        TEST(only_a_member_s_detour_is_forwarded_again),
         TEST(carries_each_change),
         TEST(tells_why_a_change_is_refused),
         TEST(refuses_changes_about_nobody),
