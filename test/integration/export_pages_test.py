@@ -80,7 +80,8 @@ def long_lists_take_few_round_trips(story):
     keys = [b"k/%05d" % number for number in range(20_000)]
     Shell(server.address).ok("import", stdin=b"".join(key + b"\tv\n" for key in keys))
     link = link_to(story, server.address)
-    for words, calls_max in (("ls", "k", "-R"), 3), (("ls", "k", "-l"), 6), (("log", "k"), 3):
+    for words, calls_max in ((("ls", "k/", "-R"), 3), (("ls", "k/", "-l"), 6), (("log", "k"), 3),
+                             (("ls", "k", "-R"), 4)):  # one call looks for the key k
         link.reset()
         expect(sorted(line.split()[-1] for line in Shell(link.address).ok(*words).splitlines()) == keys, words)
         expect(link.calls <= calls_max, words, link.calls)
