@@ -1,7 +1,7 @@
 /* /debug/cluster: the incidents and the client load of all members, ready to be drawn. */
-#include "debug/clients.h"
 #include "debug/pages.h"
 #include "debug/survey.h"
+#include "node/client_sums.h"
 
 #include <stdlib.h>
 
@@ -88,7 +88,7 @@ static int busiest_first(const void *left, const void *right) {
         return a->current_per_1000s < b->current_per_1000s ? 1 : -1;
     if (a->per_1000s != b->per_1000s)
         return a->per_1000s < b->per_1000s ? 1 : -1;
-    return debug__compare_clients(a, b);
+    return node_client_compare(a, b);
 }
 
 static void put_client(struct json *j, const struct survey_result *result,
@@ -103,7 +103,7 @@ static void put_client(struct json *j, const struct survey_result *result,
     json_open(j, "members", '[');
     for (size_t i = 0; i < result->count; i++) {
         const struct testimony *t = result->members[i].testimony;
-        const struct node_client *client = t ? debug__find_client(&t->load, sum) : NULL;
+        const struct node_client *client = t ? node_load_find_client(&t->load, sum) : NULL;
         if (!client)
             continue;
         json_open(j, NULL, '{');
@@ -122,7 +122,7 @@ static void put_clients(struct json *j, const struct survey_result *result) {
     for (size_t i = 0; i < result->count; i++) {
         const struct testimony *t = result->members[i].testimony;
         for (size_t at = 0; t && at < t->load.client_count; at++)
-            count = debug__add_client(sums, count, &t->load.clients[at]);
+            count = node_client_add(sums, count, &t->load.clients[at]);
     }
     qsort(sums, count, sizeof sums[0], busiest_first);
     json_open(j, "clients", '[');

@@ -1,9 +1,9 @@
 #include "debug/http_history.h"
 
-#include "debug/clients.h"
 #include "debug/gzip.h"
 #include "debug/http_server.h"
 #include "debug/pages.h"
+#include "node/client_sums.h"
 #include "os/clock.h"
 
 #include <ctype.h>
@@ -156,7 +156,7 @@ static void restrict_loads(struct survey_result *result, const struct node_viewe
         if (hides_prefixes)
             testimony->load.read_count = testimony->load.write_count = 0;
         if (!viewer)
-            debug__hide_users(&testimony->load);
+            node_load_merge_users(&testimony->load);
         else if (viewer->is_limited)
             testimony->load.client_count = 0;
     }

@@ -1,7 +1,7 @@
 /* What /debug/status says of the clients: what they call and why it fails, which keys they ask for,
  * and who asks the most. */
-#include "debug/clients.h"
 #include "debug/pages.h"
+#include "node/client_sums.h"
 
 /* So many of each kind are shown: the most frequent ones. */
 #define SHOWN_MAX ((size_t)12)
@@ -50,7 +50,7 @@ static void put_client(struct json *j, const struct node_client *client) {
 }
 
 static void put_addresses(struct json *j, struct node_load load) {
-    debug__hide_users(&load);
+    node_load_merge_users(&load);
     for (size_t i = 0; i < load.client_count; i++)
         put_client(j, &load.clients[i]);
 }

@@ -1,23 +1,23 @@
-#include "debug/clients.h"
+#include "node/client_sums.h"
 
 #include <string.h>
 
-int debug__compare_clients(const struct node_client *a, const struct node_client *b) {
+int node_client_compare(const struct node_client *a, const struct node_client *b) {
     int order = strcmp(a->address, b->address);
     return order != 0 ? order : strcmp(a->user, b->user);
 }
 
-const struct node_client *debug__find_client(const struct node_load *load,
-                                             const struct node_client *client) {
+const struct node_client *node_load_find_client(const struct node_load *load,
+                                                const struct node_client *client) {
     for (size_t i = 0; i < load->client_count; i++)
-        if (debug__compare_clients(&load->clients[i], client) == 0)
+        if (node_client_compare(&load->clients[i], client) == 0)
             return &load->clients[i];
     return NULL;
 }
 
-size_t debug__add_client(struct node_client *sums, size_t count, const struct node_client *client) {
+size_t node_client_add(struct node_client *sums, size_t count, const struct node_client *client) {
     struct node_client *sum = sums;
-    while (sum < sums + count && debug__compare_clients(sum, client) != 0)
+    while (sum < sums + count && node_client_compare(sum, client) != 0)
         sum++;
     if (sum == sums + count) {
         *sum = *client;
@@ -31,12 +31,12 @@ size_t debug__add_client(struct node_client *sums, size_t count, const struct no
     return count;
 }
 
-void debug__hide_users(struct node_load *load) {
+void node_load_merge_users(struct node_load *load) {
     size_t count = 0;
     for (size_t i = 0; i < load->client_count; i++) {
         struct node_client client = load->clients[i];
         client.user[0] = '\0';
-        count = debug__add_client(load->clients, count, &client);
+        count = node_client_add(load->clients, count, &client);
     }
     load->client_count = count;
 }
