@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "findings/internal.h"
 #include "findings/limits.h"
+#include "node/client_sums.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -259,8 +260,9 @@ static const struct node_client *flooding_client(const struct node_load *load) {
 
 /* A flood explains itself; otherwise it is an effect of something else. */
 void findings__refused_requests(struct findings_look *look) {
-    const struct node_load *load = &look->view->report->load;
-    const struct node_client *client = flooding_client(load);
+    struct node_load load = look->view->report->load;
+    node_load_merge_users(&load); /* the finding names a host, because it needs no login */
+    const struct node_client *client = flooding_client(&load);
     const char *name = look->view->status->name;
     const struct findings_totals now = findings__now(look->view);
     const struct findings_totals *before = findings__before(look, 1);
@@ -276,11 +278,11 @@ void findings__refused_requests(struct findings_look *look) {
                        "the client %s {overloads|overloaded} %s with %" PRIu64
                        " requests and %s per second, and %" PRIu64 " per second {fail|failed}%s",
                        client->address, name, client->per_1000s / 1000,
-                       text_print_size(size, client->bytes_per_s), rate, reason_of(load, reason));
+                       text_print_size(size, client->bytes_per_s), rate, reason_of(&load, reason));
     else
         findings__find(look, findings__self(look), rate,
                        "%s {fails|failed} %" PRIu64 " requests per second%s", name, rate,
-                       reason_of(load, reason));
+                       reason_of(&load, reason));
 }
 
 void findings__refused_connections(struct findings_look *look) {

@@ -686,6 +686,12 @@ static void says_which_client_floods_a_node(void **state) {
     pass(1);
     finds("PhalanxRefusedRequests", "node-0",
           "node-0 fails 3 requests per second: the deadline passed");
+    report.load.clients[0] =
+        (struct node_client){.address = "10.0.0.7", .bytes_per_s = 2000000, .user = "shop"};
+    pass(1);
+    finds("PhalanxRefusedRequests", "node-0",
+          "the client 10.0.0.7 overloads node-0 with 5 requests and 4.7 MB per second, and 3 per "
+          "second fail: the deadline passed");
 }
 
 static void says_that_connections_are_refused(void **state) {
