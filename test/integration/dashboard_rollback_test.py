@@ -183,5 +183,55 @@ def a_second_press_after_a_lost_response_tells_the_truth(story):
     tab.expect_quiet(409)
 
 
+@test
+def a_refusal_after_a_lost_response_does_not_deny_the_write(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    client.put("app/key", "old")
+    tab.edit("app/key", "old", "new")
+    tab.block("*/debug/*")
+    tab.see("body.is-stale")
+    tab.evaluate(LOSE_A_RESPONSE)
+    tab.click("Save")
+    tab.see("#editor-problem", "may or may not have been applied")
+    expect(values(client, "key") == ["new"])
+    tab.fill("#editor-message", "long" * 60)
+    tab.click("Save")
+    tab.see("#editor-problem", "may or may not have been applied: a message has at most 200 bytes")
+    tab.fill("#editor-message", "short")
+    tab.click("Save")
+    tab.see("#editor-problem", "The earlier attempt may have been applied, but the key has changed")
+    client.put("app/key", "theirs")
+    tab.block()
+    tab.see("#conflict-text", "Your earlier attempt may have been applied")
+
+    story.say("the doubt ends with the conflict")
+    tab.click("Overwrite it with my draft…")
+    tab.fill("#editor-message", "long" * 60)
+    tab.click("Save")
+    tab.see("#editor-problem", "Nothing was written: a message")
+
+
+@test
+def a_rollback_stops_at_hidden_values_and_works_after_them(story):
+    cluster = SecureCluster(story)
+    for words in "put shop/password leaked", "put shop/password new", "hide shop/password", "put shop/color red":
+        cluster.ok(*words.split())
+    color, password, _ = (int(line.split("\t")[0]) for line in cluster.ok("log", "shop/").splitlines())
+    tab = cluster.open_tab()
+    tab.select_folder("shop/")
+    tab.review_rollback(password)
+    expect("hidden from this user" in tab.text("#rollback-problem") and "leaked" not in tab.text("body"))
+    tab.key("Escape")
+    tab.review_rollback(color)
+    tab.fill("#rollback-message", "too red")
+    tab.click("Roll back")
+    review_undo(tab, "1 to create")
+    tab.click("Roll back")
+    tab.see("#outcome", "Undid revision")
+    messages = [line.split("\t")[5:] for line in cluster.ok("log", "shop/color").splitlines()]
+    expect(messages == [[], ["too red"], []] and cluster.ok("get", "shop/color") == "red", messages)
+
+
 if __name__ == "__main__":
     main()

@@ -5,14 +5,15 @@
 //      └────────────┴────────────┘ back, a refusal, or a conflict that the user has resolved
 //
 // A draft belongs to a place of the data tab, and lasts until it is saved or discarded. Its `base` is the version that
-// the user saw, and the write succeeds only if the key still has that version. `theirs` is a newer one.
+// the user saw, and the write succeeds only if the key still has that version. `theirs` is a newer one. A draft
+// `isInDoubt` once the response to a write on that base was lost.
 
 import { createComparison } from './comparison.js';
 import { byId, setAttributes, setText } from './dom.js';
 import { formatOf, isBinary, isWholeText, mergeOf, obstacleOf, textOfValue, valueOfText } from './draft.js';
 import { isJson, jsonErrorOf, newlyRepeatedName } from './json.js';
 import { folderLink, hexOfName, keyLink, nameOfHex, visible } from './names.js';
-import { describeChange, describeFailure } from './outcome.js';
+import { describeChange, describeFailure, describeRefusal } from './outcome.js';
 import { ABSENT, fetchVersionAfter, modRevisionOf, sendChange } from './requests.js';
 
 /** @typedef {import('./requests.js').Version} Version */
@@ -110,7 +111,8 @@ function drawConflict(draft) {
   if (!theirs) return;
   const lead = draft.hex === undefined ? 'This key already exists.' : 'This key has changed.';
   const { text, obstacle } = mergeInto(draft);
-  setText(byId('conflict-text'), `${lead} ${describeChange(theirs)} ${isTyped(draft) ? 'Your draft is kept below.' : 'Nothing was written.'}`);
+  const fate = draft.isInDoubt ? 'Your earlier attempt may have been applied.' : !isTyped(draft) && 'Nothing was written.';
+  setText(byId('conflict-text'), [lead, describeChange(theirs), fate, isTyped(draft) && 'Your draft is kept below.'].filter(Boolean).join(' '));
   setText(byId('conflict-obstacle'), obstacle ? `The changes cannot be merged, because ${visible(obstacle)}.` : '');
   drawDiff(byId('conflict-diff'), hexOf(draft), base, theirs);
   byId('conflict-merge').hidden = text === undefined;
@@ -226,14 +228,15 @@ export function createEditor(access, { changed, saved, discarded, visit }) {
       const { isConflict, revision } = await sendChange({ hex, base: draft.base, target, message: draft.message });
       if (isConflict) {
         const body = await fetchVersionAfter(hex, revision);
-        draft.problem = 'Nothing was written, because the key has changed. This node cannot show that change yet.';
+        draft.problem = `${describeRefusal(draft.isInDoubt, 'the key has changed')} This node cannot show that change yet.`;
         if (body) compare(draft, body.version ?? ABSENT);
       } else {
         const { deleted, value, value_bytes: size } = target;
         finish(draft, { revision, deleted, value, value_bytes: size, message: draft.message, lease: draft.base.deleted ? target.lease : draft.base.lease, is_lock: !deleted && draft.base.is_lock }, true);
       }
     } catch (error) {
-      draft.problem = `${describeFailure(error)}${isTyped(draft) ? ' Your draft is kept.' : ''}`;
+      draft.isInDoubt ||= error.isInDoubt;
+      draft.problem = `${describeFailure({ isInDoubt: draft.isInDoubt, message: error.message })}${isTyped(draft) ? ' Your draft is kept.' : ''}`;
     }
     draft.isSaving = false;
     draw();
@@ -280,12 +283,12 @@ export function createEditor(access, { changed, saved, discarded, visit }) {
   function merge() {
     const { theirs } = current();
     const format = formatOf(theirs.value);
-    step({ text: mergeInto(current()).text, base: theirs, theirs: null, format, jsonStyle: format.jsonStyle });
+    step({ text: mergeInto(current()).text, base: theirs, theirs: null, isInDoubt: false, format, jsonStyle: format.jsonStyle });
     review();
   }
 
   function overwrite() {
-    step({ base: current().theirs, theirs: null });
+    step({ base: current().theirs, theirs: null, isInDoubt: false });
     review();
   }
 

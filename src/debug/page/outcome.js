@@ -31,6 +31,12 @@ export async function fetchAuthor(hex, revision) {
 /** @type {(error: Error & {isInDoubt: boolean}) => string} */
 export const describeFailure = ({ isInDoubt, message }) => `${isInDoubt ? 'The write may or may not have been applied' : 'Nothing was written'}: ${message}.`;
 
+/**
+ * For a write that another one has prevented. With `isInDoubt`, the response to an earlier attempt was lost.
+ * @type {(isInDoubt: boolean, reason: string) => string}
+ */
+export const describeRefusal = (isInDoubt, reason) => `${isInDoubt ? 'The earlier attempt may have been applied, but' : 'Nothing was written, because'} ${reason}.`;
+
 const REASONS = {
   lease: 'Keys that have or had a lease belong to running programs, so these still differ',
   changed: 'These keys were changed again, and keep their newer values',

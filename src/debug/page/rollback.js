@@ -6,7 +6,7 @@ import { createComparison } from './comparison.js';
 import { byId, element, setAttributes, setText } from './dom.js';
 import { count, plural } from './format.js';
 import { keyArgument, nameOfHex } from './names.js';
-import { describeDiffering, describeFailure, fetchAuthor } from './outcome.js';
+import { describeDiffering, describeFailure, describeRefusal, fetchAuthor } from './outcome.js';
 import { ABSENT, fetchRollback, sendRollback } from './requests.js';
 import { createKeyChange } from './revisions.js';
 
@@ -120,7 +120,7 @@ export function createRollback(done) {
       done({ ...goal, revision: plan.revision, differing: plan.differing, author });
       return;
     }
-    rollback.problem = `${isInDoubt ? 'The earlier attempt may have been applied, but' : 'Nothing was written, because'} the folder has changed since the review.`;
+    rollback.problem = describeRefusal(isInDoubt, 'the folder has changed since the review');
     draw();
     showWritten(writtenBetween(reviewed, plan), plan.revision);
   }
