@@ -59,6 +59,19 @@ def many_hosts_fold_into_one_line_with_their_age(story):
 
 
 @test
+def the_host_that_rejected_a_change_comes_before_those_that_did_not_try(story):
+    find_browser()
+    node = story.server(DEBUG_KEYS="on").start()
+    put_reports(node, [f"web-{n}" for n in range(5)], "rejected", rejected_by="web-5")
+    put_reports(node, ["web-5"], "rejected", output="exit status 1")
+    browser = open_data_tab(story, node)
+    wait_for_text(browser, "not tried, because web-5 has rejected it")
+    expect("exit status 1" in browser.text("#mirrors tbody tr"), browser.text("#mirrors"))
+    browser.evaluate("document.getElementById('tab-overview').click()")
+    browser.wait("document.getElementById('mirrors-link').innerText.includes('web-5: rejected')", "the alert")
+
+
+@test
 def reports_are_stale_only_without_a_quorum(story):
     find_browser()
     cluster = story.cluster(3, DEBUG_KEYS="on", **STEADY).start()

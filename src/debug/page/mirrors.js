@@ -57,7 +57,7 @@ function reportOf({ value, has_lease: hasLease, lag }) {
   }
   const isUntried = name === 'rejected' && typeof rejecter === 'string';
   const text = isUntried ? `not tried, because ${visible(rejecter)} has rejected it` : state.text.replace('#', revisionText(target));
-  return { ...judged({ ...state, text }, output, lag), lag, revision, atMs: Number.isInteger(atMs) ? atMs : null };
+  return { ...judged({ ...state, text }, output, lag), lag, isUntried, revision, atMs: Number.isInteger(atMs) ? atMs : null };
 }
 
 function rowOf(item) {
@@ -67,6 +67,9 @@ function rowOf(item) {
 }
 
 const rowsOf = ({ items }) => items.filter(({ key }) => !key.includes(TURNS)).map(rowOf);
+
+// The host that has rejected a change has the reason, so it comes before those that have not tried it.
+const worstFirst = (a, b) => a.state.rank - b.state.rank || Boolean(a.isUntried) - Boolean(b.isUntried);
 
 const COLUMNS = [
   { name: 'host', head: 'host', cell: ({ hex, host }) => ({ text: nameOfHex(host), href: keyLink(hex) }) },
@@ -134,7 +137,7 @@ export function createMirrors(present) {
   // Returns the note.
   function draw() {
     const now = present();
-    const rows = reports.map((row) => asShown(row, now)).sort((a, b) => a.state.rank - b.state.rank);
+    const rows = reports.map((row) => asShown(row, now)).sort(worstFirst);
     const isShort = rows.length <= FOLDED_ROWS_MAX;
     update(isShort || isExpanded ? rows : rows.filter((row) => !hasLoaded(row)).slice(0, FOLDED_ROWS_MAX));
     toggle.hidden = isShort;
@@ -185,7 +188,7 @@ async function fetchRows() {
 }
 
 function showAlert(failed, behind, total) {
-  const [worst] = [...failed, ...behind];
+  const [worst] = [...failed, ...behind].sort(worstFirst);
   byId('mirrors-alert').hidden = !worst;
   if (!worst) return;
   const what = failed.length > 0 ? 'failed' : 'behind';
