@@ -157,5 +157,16 @@ def the_log_is_searched_for_pasted_words(story):
     expect(browser.evaluate(shown) == [] and browser.text("#log-note").startswith("0 of the last "))
 
 
+@test
+def the_log_is_searched_for_warnings(story):
+    browser = look_at_one(story, BACKUP_URL=f"file://{story.directory}/missing")
+    levels = "[...document.querySelectorAll('#log li:not([hidden])')].map((line) => line.dataset.level)"
+    browser.evaluate("document.getElementById('log-search').focus()")
+    browser.wait(f"{levels}.includes('warn') && {levels}.includes('info')", "a warning among other lines")
+    for typed in "warn", "ing":
+        browser.type(typed)
+        expect(set(browser.evaluate(levels)) == {"warn"}, browser.text("#log"))
+
+
 if __name__ == "__main__":
     main()
