@@ -238,5 +238,38 @@ def a_user_learns_of_a_missing_permission_before_typing(story):
     tab.expect_quiet()
 
 
+@test
+def older_versions_appear_in_place_beside_a_draft(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    revisions = [client.put("key", f"v{n}").revision for n in range(45)]
+
+    def see_versions(count):
+        heads = ",".join(f"revision {revision}" for revision in revisions[::-1][:count])
+        tab.wait(f"[...document.querySelectorAll('#versions li b')].map((b) => b.textContent).join() === '{heads}'",
+                 f"the newest {count} versions")
+    tab.select("key")
+    tab.click("Edit")
+    see_versions(19)
+    tab.evaluate("document.getElementById('versions-older').scrollIntoView({ block: 'end' })")
+    top = tab.evaluate("scrollY")
+    tab.click("Older versions")
+    see_versions(39)
+    expect(tab.evaluate("scrollY") >= top > 0, top)
+    tab.click("Cancel", "#editor button")
+    revisions.append(client.put("key", "newer").revision)
+    see_versions(40)
+    tab.click("Older versions")
+    see_versions(46)
+    expect(not tab.is_shown("#versions-older") and len(tab.changes("#versions")) == 2 * 45)
+
+    story.say("a list that the newest page no longer reaches stays, until the user asks")
+    tab.block("*/debug/data*")
+    revisions += [client.put("key", f"w{n}").revision for n in range(25)]
+    tab.block()
+    tab.click("Show newer versions")
+    see_versions(19)
+
+
 if __name__ == "__main__":
     main()

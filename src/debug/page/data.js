@@ -267,6 +267,7 @@ export function createData(leftTab) {
     scans.clear();
     rollback.leave();
     revisions.fold();
+    versions.fold();
     ['scan', ...[mirrors, values, revisions, folders, locks, leases, value, versions].flatMap(({ ids }) => ids)].forEach((id) => { byId(id).hidden = true; });
     showTab(place !== null);
     if (place) {

@@ -47,7 +47,7 @@ export function keyArgument(hex) {
   return /^[\w/.:@-]+$/.test(name) ? name : `'${name}'`;
 }
 
-// ---- The page's address: #data?prefix=P shows a folder and its changes, #data?key=K&before=R a key's versions
+// ---- The page's address: #data?prefix=P shows a folder and its changes, #data?key=K a key and its versions
 
 export const folderLink = (hex) => (hex ? `#data?prefix=${percentEncoded(hex)}` : '#data');
 export const keyLink = (hex) => `#data?key=${percentEncoded(hex)}`;
@@ -57,7 +57,7 @@ export function readPlace(hash) {
   if (!/^#data(\?|$)/.test(hash)) return null;
   const parameter = (name) => new RegExp(`[?&]${name}=([^&]*)`).exec(hash)?.[1] ?? '';
   const hex = hexOfEscaped(parameter('key') || parameter('prefix'), /%([0-9a-f]{2})/i);
-  return { hex, isKey: parameter('key') !== '', before: parameter('before') };
+  return { hex, isKey: parameter('key') !== '' };
 }
 
 // A table's cell. Keys that the node has shortened have no link.

@@ -2,11 +2,12 @@
 
 import { readableText } from './changes.js';
 import { fetchWhole, loadComparison } from './comparison.js';
-import { byId, element, keep, setAttributes, setText } from './dom.js';
+import { byId, element, keep, setText } from './dom.js';
 import { isBinary } from './draft.js';
 import { bytes, iso } from './format.js';
 import { clientOf, createMessage } from './locks.js';
-import { keyArgument, keyLink, percentEncoded } from './names.js';
+import { keyArgument, percentEncoded } from './names.js';
+import { fetchBody } from './requests.js';
 
 const DELETIONS = { 'lease-expired': 'deleted: lease expired', 'lease-revoked': 'deleted: lease revoked' };
 
@@ -66,19 +67,68 @@ function createVersion({ version, older, hex }, restore) {
   return element('li', {}, head, ...bodyOf(version, older, hex));
 }
 
+const urlOf = (hex, before = '') => `debug/data?view=versions&prefix=${percentEncoded(hex)}&before=${before}`;
+
 // Calls restore() with a version of the list.
 export function createVersions(restore) {
+  let newest = null; // { hex, versions, more }
+  let extended = null; // likewise, once the user has asked for older versions
+  let isLoading = false;
+
+  // An extended list takes new versions only if none is missing between them. Otherwise, it stays as the user reads it.
+  function takeNewVersions() {
+    const joint = newest.versions.findIndex(({ revision }) => revision === extended.versions[0].revision);
+    if (joint >= 0) extended.versions = [...newest.versions.slice(0, joint), ...extended.versions];
+    return joint >= 0;
+  }
+
+  // Returns the note.
+  function draw() {
+    const isCurrent = !extended || takeNewVersions();
+    const { hex, versions, more } = extended ?? newest;
+    // The last one is only compared with, until the next page is loaded.
+    const rows = versions.map((version, i) => ({ version, older: versions[i + 1], hex })).slice(0, more ? -1 : undefined);
+    const update = (item, row) => item.classList.toggle('is-current', row === rows[0] && isCurrent);
+    keep(byId('versions-list'), rows, ({ version }) => `${hex} ${version.revision}`, (row) => createVersion(row, restore), update);
+    byId('versions-older').hidden = !more;
+    byId('versions-newest').hidden = isCurrent;
+    return versions.length === 0 ? 'The history has no key of exactly this name.' : '';
+  }
+
+  async function loadOlder(list) {
+    const { versions, more } = await fetchBody(urlOf(list.hex, list.versions.at(-1).revision));
+    Object.assign(list, { versions: [...list.versions, ...versions], more });
+  }
+
+  async function extend() {
+    if (isLoading) return;
+    const list = extended ?? { ...newest };
+    [extended, isLoading] = [list, true];
+    const problem = await loadOlder(list).then(() => '', (error) => `Failed to load: ${error.message}.`);
+    isLoading = false;
+    if (list !== extended) return;
+    draw();
+    setText(byId('versions-note'), problem);
+  }
+
+  // Goes back to the first page.
+  function fold() {
+    extended = null;
+  }
+
+  byId('versions-older').addEventListener('click', extend);
+  byId('versions-newest').addEventListener('click', () => {
+    fold();
+    setText(byId('versions-note'), draw());
+  });
+
   return {
     ids: ['versions'],
-    url: ({ hex, before }) => `debug/data?view=versions&prefix=${percentEncoded(hex)}&before=${encodeURIComponent(before)}`,
-    show({ versions, more }, { hex, before }) {
-      // The last one is only compared with. The next page begins with it.
-      const rows = versions.map((version, i) => ({ version, older: versions[i + 1], hex })).slice(0, more ? -1 : undefined);
-      const update = (item, row) => item.classList.toggle('is-current', row === rows[0] && !before);
-      keep(byId('versions-list'), rows, ({ version }) => `${hex} ${version.revision}`, (row) => createVersion(row, restore), update);
-      setAttributes(byId('versions-older'), { hidden: !more, href: more && `${keyLink(hex)}&before=${rows.at(-1).version.revision}` });
-      setAttributes(byId('versions-newest'), { hidden: !before, href: keyLink(hex) });
-      return versions.length === 0 ? 'The history has no key of exactly this name.' : '';
+    url: ({ hex }) => urlOf(hex),
+    show({ versions, more }, { hex }) {
+      newest = { hex, versions, more };
+      return draw();
     },
+    fold,
   };
 }
