@@ -109,6 +109,27 @@ def the_next_member_relays_when_the_relay_stops(story):
     expect_served(story, away)
 
 
+@test
+def a_link_counts_as_working_as_soon_as_it_reconnects(story):
+    """Placement takes a link without an RTT for broken, so short outages would add up to a move of the leader."""
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.wait_until_all_follow()
+    away = cluster.others(leader)[0]
+
+    def seen_when(condition, what):
+        def look():
+            peers = json.loads(leader.http("/debug/status")[1])["raft"]["peers"]
+            return next((peer for peer in peers if peer["id"] == away.name and condition(peer)), None)
+        return wait_until(look, 60, what)
+
+    seen_when(lambda peer: peer["rtt_ms"] is not None, "the first RTT")
+    cluster.isolate(away)
+    seen_when(lambda peer: not peer["connected"], "that the link is down")
+    cluster.heal()
+    peer = seen_when(lambda peer: peer["connected"], "that the link is back")
+    expect(peer["rtt_ms"] is not None, peer)
+
+
 def has_vanished(mesh):
     return any("responds on no route" in mesh.log(node) for node in mesh)
 
