@@ -68,6 +68,17 @@ def wait_follows_a_host_that_runs_a_single_key(story):
 
 
 @test
+def a_deleted_key_is_noticed_when_it_returns(story):
+    hosts = Hosts(story)
+    hosts.run("a", folders=("shop/prod/COLOR",))
+    hosts.wait_for("loaded")
+    hosts.sh.ok("delete", "shop/prod/COLOR")
+    hosts.wait_for("rejected")
+    hosts.put("green")
+    wait_until(lambda: hosts.starts("green"), 30, "a start before the periodic reread")
+
+
+@test
 def a_check_that_never_passes_rejects_the_change_and_shows_its_error(story):
     hosts = Hosts(story)
     hosts.run("a", "-check", '[ $COLOR != gray ] || { echo "no $COLOR" >&2; false; }', "-exec-timeout", "5s")

@@ -98,7 +98,10 @@ static void take(struct run_reading *r, const struct cli_folder *folders,
         has_changed |= version != r->values.versions[i];
         r->values.versions[i] = version;
         r->values.last_changes[i] = last_change_of(r, i, &folders[i], caller);
-        r->folders[i] = (struct run_folder){folders[i].place, count_in_folder(&folders[i])};
+        r->folders[i].key_count = count_in_folder(&folders[i]);
+        /* A missing name counts as a folder, but a deleted key must stay watched. */
+        if (folders[i].count > 0 || r->folders[i].place.len == 0)
+            r->folders[i].place = folders[i].place;
     }
     r->values.revision = folders->revision;
     r->cluster_id = folders->cluster_id;
