@@ -1,5 +1,6 @@
 /* Requests in a cluster of three: passed on, waiting, answered, refused. */
 #include "replica/internal.h"
+#include "support/operations.h"
 #include "support/pin_reader.h"
 #include "support/world_peers.h"
 
@@ -191,6 +192,33 @@ static void what_came_back_is_proposed_when_this_node_leads(void **state) {
     world_agree(w, 0);
     assert_true(put->is_answered);
     assert_int_equal(put->response.status, STATUS_OK);
+    world_free(w);
+}
+
+/* The entries of earlier terms may hide the values that it reads. */
+static void a_new_leader_holds_back_only_a_write_that_reads_the_past(void **state) {
+    (void)state;
+    uint8_t data[128];
+    const struct kv_op ops[] = {
+        {.kind = KV_OP_RANGE, .range = {.span.key = bytes_of_text("k"), .revision = 1}},
+        a_put("k", "v")};
+    const struct kv_txn txn = {SUCCESS(ops)};
+    const struct kv_request request = {.operation = KV_TXN,
+                                       .txn = bytes_of(data, kv_txn_size(&txn)),
+                                       .reads_past = kv_txn_reads_past(&txn)};
+    kv_txn_encode(&txn, data, request.txn.len);
+    struct world *w = given_a_follower();
+    world_lead_again(w);
+    raft_index last_index = world_raft(w)->last_index;
+    struct world_client *held = world_ask(w, &request, REQUEST_WAIT_MS_MAX);
+    world_run(w);
+    assert_int_equal(world_raft(w)->last_index, last_index);
+    (void)world_put(w, "other", "v");
+    world_run(w);
+    assert_int_equal(world_raft(w)->last_index, last_index + 1);
+    world_agree(w, 0);
+    assert_true(held->is_answered);
+    assert_int_equal(held->response.status, STATUS_OK);
     world_free(w);
 }
 
@@ -630,6 +658,7 @@ int main(void) {
         cmocka_unit_test(goes_to_whoever_leads_by_then),
         cmocka_unit_test(what_came_back_costs_nothing_while_nobody_leads),
         cmocka_unit_test(what_came_back_is_proposed_when_this_node_leads),
+        cmocka_unit_test(a_new_leader_holds_back_only_a_write_that_reads_the_past),
         cmocka_unit_test(a_stale_read_after_a_restart_shows_nothing_older_than_before),
         cmocka_unit_test(without_any_leader_a_stale_read_is_answered_after_a_while),
         cmocka_unit_test(passes_reads_on_that_it_could_not_answer),
