@@ -2,7 +2,7 @@
  * them the keys look compacted at its revision. Each hiding is a cluster setting (KV_SETTING):
  *
  *     name   HIDING_SETTING, SHA-256 of the user, SHA-256 of the path
- *     value  u64 revision; user and path, each after its length */
+ *     value  u64 revision; user and path, each after its length; u64 pass_ends_at_s */
 #ifndef PHALANX_NODE_HIDING_H
 #define PHALANX_NODE_HIDING_H
 
@@ -12,7 +12,7 @@
 
 #define HIDING_SETTING "hidden/"
 #define HIDING_NAME_BYTES (sizeof HIDING_SETTING - 1 + 2 * SHA256_BYTES)
-#define HIDING_VALUE_BYTES_MAX (2 * KEY_BYTES_MAX + 16)
+#define HIDING_VALUE_BYTES_MAX (2 * KEY_BYTES_MAX + 24)
 
 #define HIDING_OLDER_MEMBER_TEXT \
     "a member runs version 3.0, or has not told its version, and would still show the old " \
@@ -22,6 +22,7 @@ struct hiding {
     struct bytes user; /* empty: all users but root */
     struct bytes path; /* a folder if it ends with a slash, otherwise the key and the folder */
     int64_t revision;  /* the oldest revision that stays readable; 0: the hiding is lifted */
+    uint64_t pass_ends_at_s; /* when the user's last invitation expires; 0: one of them lasts */
 };
 
 /* The hidings that are not lifted. */

@@ -7,7 +7,7 @@ import subprocess
 
 from support import expect, keyed, main, test
 from support.cluster import TIMINGS
-from support.network import Network
+from support.network import Network, enter
 from support.proto import etcd_auth
 from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE, Shell
 from support.story import CLI, wait_until
@@ -202,6 +202,18 @@ def an_invitation_from_a_members_host_works_on_another_host(story):
     expect(run_on(laptop, "status", "-context", "work").returncode == OK)
     doctor = run_on(laptop, "doctor", "-context", "work")
     expect("critical" not in doctor.stdout.lower() and not doctor.stderr, doctor)
+
+
+@test
+def an_invitation_through_a_port_mapping_keeps_the_mapped_address(story):
+    enter()  # where no route leads to the container's address
+    team = Team(story)
+    node, mapped = team.nodes[0], team.nodes[0].address
+    expect(node.terminate() == 0)
+    keyed.launch(node, GRPC_ADDR=mapped, ADVERTISE_ADDR="[fdbb::11]:9000")
+    addresses = team.root.json("invite", "ann", "-read", "a", "-timeout", "60s")["PHALANX_ADDR"]
+    expect(addresses == f"{mapped},[fdbb::11]:9000", addresses)
+    team.invite("ann", "-read", "a").fails(NOT_FOUND, "get", "a")
 
 
 @test

@@ -12,6 +12,7 @@ from support.client import CallFailed
 from support.data_tab import DataTab, start_dashboard
 from support.proto import cluster, etcd_kv, inspect
 from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE
+from support.story import wait_until
 from support.team import Team
 from support.watch import EtcdWatch, Watch
 from support.ways_in import Json, tls_context
@@ -77,6 +78,48 @@ def a_wider_invitation_hides_only_the_past_of_the_new_keys(story):
     says_hidden(ann, "get", "b/k", "-rev", old)
     team.invite(*words)
     expect(ann.ok("get", "b/k", "-rev", old) == b"1")
+
+
+@test
+def a_guest_whose_passes_have_all_expired_is_invited_like_a_new_one(story):
+    team = Team(story)
+    put(team, "a/PORT", "8000")
+    returning = {"ann": ["-ttl", "1h"], "bob": []}
+    staying = {"lasting": [[], ["-ttl", "8s"]], "long": [["-ttl", "1h"], ["-ttl", "8s"]]}
+    for name, invitations in staying.items():
+        for flags in invitations:
+            team.root.ok("invite", name, "-read", "a", *flags)
+    for name in returning:
+        team.root.ok("invite", name, "-read", "a", "-ttl", "8s")
+    last = team.invite("last", "-read", "a", "-ttl", "8s")
+    wait_until(lambda: b"expired" in last("whoami")[2], 60, "that the passes have expired")
+    leaked = str(put(team, "a/PASSWORD", "tulip42"))
+    team.root.ok("mv", "a/PASSWORD", "vault/PASSWORD")
+    for name in staying:
+        guest = team.invite(name, "-read", "a", "-ttl", "2h")
+        expect(guest.ok("get", "a/PASSWORD", "-rev", leaked) == b"tulip42", name)
+    for name, flags in returning.items():
+        says_hidden(team.invite(name, "-read", "a", *flags), "get", "a/PASSWORD", "-rev", leaked)
+    old = str(put(team, "a/PORT", "9000") - 1)
+    for name, flags in returning.items():
+        expect(team.invite(name, "-read", "a", *flags).ok("get", "a/PORT", "-rev", old) == b"8000", name)
+
+
+@test
+def a_restored_snapshot_keeps_its_hidings_and_its_authors(story):
+    team = Team(story)
+    old = str(put(team, "a/pw", "tulip42"))
+    team.root.ok("put", "a/pw", "new", "-m", "rotated")
+    ann = team.invite("ann", "-read", "a")
+    saved, restored = str(story.directory / "saved"), story.directory / "restored"
+    team.root.ok("snapshot", "save", saved)
+    expect(team.nodes[0].terminate() == 0)
+    expect(team.root("snapshot", "restore", saved, "-data-dir", restored, "-node-id", "node-1", "-no-bump")[0] == OK)
+    node = keyed.launch(story.server(restored, CLUSTER_KEY=keyed.OLD, GRPC_ADDR=team.nodes[0].address))
+    keyed.wait_until_ready(node)
+    says_hidden(ann, "get", "a/pw", "-rev", old)
+    expect(team.root.ok("get", "a/pw", "-rev", old) == b"tulip42")
+    expect(re.search(rb"root@.*a/pw\trotated", ann.ok("ls", "-l", "a")))
 
 
 @test

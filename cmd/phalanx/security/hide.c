@@ -81,7 +81,7 @@ static enum cli_exit hide(struct order *order) {
                                   .revision = order->hidings.list.revision};
     enum cli_exit end = require_known_name(order);
     if (end == CLI_EXIT_OK)
-        end = cli_hidings_add(&order->hidings, hiding.user, hiding.path);
+        end = cli_hidings_store(&order->hidings, hiding);
     if (end == CLI_EXIT_OK)
         print_hiding(order->invocation->flags, hiding);
     return end;

@@ -30,8 +30,7 @@ static enum cli_exit refuse(const struct cli_hidings *h, const char *reason) {
     return CLI_EXIT_PRECONDITION;
 }
 
-enum cli_exit cli_hidings_add(struct cli_hidings *h, struct bytes user, struct bytes path) {
-    struct hiding hiding = {user, path, h->list.revision};
+enum cli_exit cli_hidings_store(struct cli_hidings *h, struct hiding hiding) {
     if (hiding.revision == 0)
         return refuse(h, HIDING_OLDER_MEMBER_TEXT);
     cli_caller_expect(h->caller, RPC_FAILED_PRECONDITION);

@@ -17,9 +17,8 @@ struct cli_hidings {
 /* A server that cannot hide has none, and `list.revision` is then 0. */
 enum cli_exit cli_hidings_read(struct cli_hidings *hidings);
 
-/* Hides the values of `path` that were replaced or deleted before cli_hidings_read(). An empty user
- * stands for all users but root. */
-enum cli_exit cli_hidings_add(struct cli_hidings *hidings, struct bytes user, struct bytes path);
+/* Replaces the hiding of the same user and path. A new one has the revision `list.revision`. */
+enum cli_exit cli_hidings_store(struct cli_hidings *hidings, struct hiding hiding);
 
 enum cli_exit cli_hidings_lift(struct cli_hidings *hidings, struct hiding hiding);
 

@@ -43,19 +43,35 @@ static enum cli_exit add_name_on_fly(struct list *list, struct cli_caller *calle
     static struct node_report report; /* large */
     static char name[ADDRESS_BYTES_MAX];
     CHECK(list->count > 0);
-    if (strncmp(list->all[0], FLY_NETWORK, strlen(FLY_NETWORK)) != 0)
+    const char *last = list->all[list->count - 1];
+    if (strncmp(last, FLY_NETWORK, strlen(FLY_NETWORK)) != 0)
         return CLI_EXIT_OK;
     enum cli_exit end = cli_caller_read(caller, "invite", true, attempt_report, &report);
     const char *domain = strrchr(report.label, '.');
     if (end == CLI_EXIT_OK && domain != NULL && strcmp(domain, FLY_DOMAIN) == 0) {
-        (void)snprintf(name, sizeof name, "%s%s", report.label, strrchr(list->all[0], ':'));
+        (void)snprintf(name, sizeof name, "%s%s", report.label, strrchr(last, ':'));
         add(list, name);
     }
     return end;
 }
 
-/* A cluster that runs on this host alone has only local addresses, and keeps the given ones. */
-static enum cli_exit replace_local(struct list *list, struct cli_caller *caller) {
+static bool reaches(struct cli_caller *caller, struct cli_flags flags, const char *address) {
+    static struct node_report report; /* large */
+    struct rpc_outcome outcome;
+    flags.addresses = address;
+    struct cli_caller *probe = cli_caller_new_beside(caller, &flags);
+    if (probe == NULL)
+        return false;
+    cli_caller_ask(probe, 0, attempt_report, &report, &outcome);
+    cli_caller_free(probe);
+    return outcome.code == RPC_OK;
+}
+
+/* A member's host reaches the leader at the leader's own address. Elsewhere a local address is a
+ * tunnel or a port mapping, which the guest may need too. A cluster that runs on this host alone has
+ * only local addresses, and keeps them. */
+static enum cli_exit replace_local(struct list *list, struct cli_caller *caller,
+                                   const struct cli_flags *flags) {
     static struct rpc_members members; /* large */
     struct list remote = {0};
     for (size_t i = 0; i < list->count; i++)
@@ -63,22 +79,29 @@ static enum cli_exit replace_local(struct list *list, struct cli_caller *caller)
             add(&remote, list->all[i]);
     if (remote.count == list->count)
         return CLI_EXIT_OK;
+    const char *leader = NULL;
     enum cli_exit end = cli_caller_members(caller, "invite", &members);
     for (size_t i = 0; end == CLI_EXIT_OK && i < members.count; i++) {
         const struct rpc_member *member = &members.members[i];
-        if (member->address[0] != '\0' && !member->is_invited)
-            add(is_local(member->address) ? list : &remote, member->address);
+        if (member->address[0] == '\0' || member->is_invited)
+            continue;
+        add(list, member->address);
+        if (!is_local(member->address))
+            add(&remote, member->address);
+        if (member->is_leader)
+            leader = member->address;
     }
-    if (remote.count > 0)
+    if (remote.count > 0 && leader != NULL && reaches(caller, *flags, leader))
         *list = remote;
     return end;
 }
 
-enum cli_exit cli_invite_addresses(struct cli_caller *caller, char **ret_addresses) {
+enum cli_exit cli_invite_addresses(struct cli_caller *caller, const struct cli_flags *flags,
+                                   char **ret_addresses) {
     struct list list = {0};
     for (size_t i = 0; i < cli_caller_count(caller); i++)
         add(&list, cli_caller_address(caller, i));
-    enum cli_exit end = replace_local(&list, caller);
+    enum cli_exit end = replace_local(&list, caller, flags);
     if (end == CLI_EXIT_OK)
         end = add_name_on_fly(&list, caller);
     if (end != CLI_EXIT_OK)
