@@ -14,6 +14,7 @@ A store of scale 1 has, from the oldest to the newest:
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import pathlib
 import statistics
@@ -163,8 +164,7 @@ def read(store: Store, etcd: Store | None) -> Iterator[tuple[str, Cost]]:
     yield "`diff app copy`", store.phalanx("diff", "app", "copy")
     yield "`log app -limit 20`", store.phalanx("log", "app", "-limit", 20)
     yield "`log app -limit 20 -diff`", store.phalanx("log", "app", "-limit", 20, "-diff")
-    yield "`log app -by nobody`", store.phalanx("log", "app", "-by", "nobody")
-    yield "`log app -after 1`", store.phalanx("log", "app", "-after", 1)
+    yield "`log app -since 1h`", store.phalanx("log", "app", "-since", "1h")
     yield "`log app -by nobody`", store.phalanx("log", "app", "-by", "nobody")
     yield "`log app -after 1`", store.phalanx("log", "app", "-after", 1)
     yield "`log busy`", store.phalanx("log", "busy")
@@ -195,6 +195,14 @@ def write(store: Store, etcd: Store | None) -> Iterator[tuple[str, Cost]]:
     yield "`push -split` of `data/`", store.phalanx("push", store.folder / "mirror", "pushed", "-split")
 
 
+def hide(store: Store) -> Iterator[tuple[str, Cost]]:
+    """This enables authentication, so it comes last."""
+    for words in ("user add root:root", "user grant-role root root", "auth enable"):
+        store.run(*words.split())
+    yield "`hide app`", store.phalanx("hide", "app", "-user", "root:root")
+    yield "`hide` of the deleted `copy/`", store.phalanx("hide", "copy", "-user", "root:root")
+
+
 def median_ms(store: Store, *words: str) -> float:
     def once() -> float:
         began = time.monotonic()
@@ -223,7 +231,8 @@ def costs_at(programs: Programs, results: Results, label: str) -> dict[str, Cost
         costs = dict(fill(store, other_versions))
         if label == "large":
             measure_log(store, results)
-        return costs | dict(read(store, etcd)) | dict(copy(store, target)) | dict(write(store, etcd))
+        costs.update(itertools.chain(read(store, etcd), copy(store, target), write(store, etcd), hide(store)))
+        return costs
 
 
 def measure(programs: Programs, results: Results) -> None:

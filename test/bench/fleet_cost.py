@@ -22,7 +22,7 @@ LEADER = "lhr"
 CPU = "the leader's CPU time (% of a shared CPU)"
 TRAFFIC = "traffic between regions (GB a month)"
 PUSH = "push -wait (s)"
-RATIO_GOALS = {CPU: 1.3, TRAFFIC: 1.7, PUSH: 1.1}  # of 3.0 to 2.10, whose keepalives use the leader's lease
+RATIO_MAX = 1.05
 
 costs = {}
 
@@ -55,10 +55,10 @@ def previous(story):
 @test
 def current(story):
     measure(story, CLI, SERVER)
-    for name, goal in RATIO_GOALS.items():
-        own, before = costs["current"][name], costs["previous"][name]
+    for name, own in costs["current"].items():
+        before = costs["previous"][name]
         print(f"bench: fleet: {name}: {own:.1f}, which is {own / before:.2f} of the previous release's {before:.1f} "
-              f"(goal for 3.0: at most {goal})", flush=True)
+              f"(goal: at most {RATIO_MAX})", flush=True)
 
 
 if __name__ == "__main__":
