@@ -439,7 +439,7 @@ bench-page: archive ## measure the release archive and update docs/internals/ben
 	scripts/setup.sh test
 	test/bench/page.sh
 
-bench-wan: build ## measure lossy and broken links beside etcd, and update docs/internals/benchmarks.md; needs root and Go
+bench-wan: build ## measure lossy links beside etcd, and update docs/internals/benchmarks.md; needs root and Go
 	scripts/setup.sh test
 	etcd=$$(test/foreign/tools.sh etcd) && PATH=$$etcd:$$PATH \
 	  BENCH_PAGE=$${BENCH_PAGE:-docs/internals/benchmarks.md} test/bench/wan.py

@@ -26,7 +26,7 @@ REQUESTS = 11
 
 GET_RATIO_GOAL = 1.04  # of a get without a rule to its lower bound
 
-etcd_gets_ms = []
+etcd_ms = {}
 
 # Runs in a city, and prints the latency of each request in seconds.
 CLIENT = """
@@ -37,10 +37,12 @@ from support.client import Client
 from support.proto import etcd_kv
 client = Client(address)
 get = lambda: client.call("etcdserverpb.KV/Range", etcd_kv.RangeRequest(key=key.encode()), etcd_kv.RangeResponse)
+put = lambda: client.call("etcdserverpb.KV/Put", etcd_kv.PutRequest(key=key.encode(), value=b"v" * 256),
+                          etcd_kv.PutResponse)
 get()
 for _ in range(int(count)):
     began = time.monotonic()
-    client.put(key, "v" * 256) if op == "put" else get()
+    put() if op == "put" else get()
     print(time.monotonic() - began)
 """
 
@@ -65,7 +67,7 @@ def get_bound_ms(asker):
 def etcd(story):
     if shutil.which("etcd"):
         regions = Regions(story, is_etcd=True, tcp="", has_short_log=False)
-        etcd_gets_ms.extend(latencies_ms(regions.mesh, "get", "key"))
+        etcd_ms.update((op, latencies_ms(regions.mesh, op, "key")) for op in ("put", "get"))
         for client in regions.clients.values():
             client.close()  # or gRPC's threads would stay in this mesh's namespace
 
@@ -84,14 +86,16 @@ def cities(story):
     to_leader = [0 if region == LEADER else round_trip(region, LEADER) for region in CITIES]
     table = Table("median latency (ms)", *CITIES.values())
     table.add("put", *map(amount, latencies_ms(mesh, "put", "key")))
+    if etcd_ms:
+        table.add("put, etcd", *map(amount, etcd_ms["put"]))
     table.add("lower bound: RTT to the leader and its quorum",
               *(ms + quorum_trip(LEADER) for ms in to_leader))
     gets_ms = latencies_ms(mesh, "get", "key")
     table.add("linearizable get", *map(amount, gets_ms))
     get_bounds_ms = [get_bound_ms(region) for region in CITIES]
     table.add("lower bound: the same, with the city counted toward the quorum", *get_bounds_ms)
-    if etcd_gets_ms:
-        table.add("linearizable get, etcd", *map(amount, etcd_gets_ms))
+    if etcd_ms:
+        table.add("linearizable get, etcd", *map(amount, etcd_ms["get"]))
     puts_ms = latencies_ms(mesh, "put", "everywhere/key")
     table.add("linearizable get, `everywhere`", *map(amount, latencies_ms(mesh, "get", "everywhere/key")))
     table.add("put, `everywhere`", *map(amount, puts_ms))

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Loss, large values and broken links in five emulated regions, beside etcd. Needs root.
+"""Loss, large values and a lost leader in five emulated regions, beside etcd. Needs root.
 
 Each part of each column gets its own cluster and its own process, because a process can enter only one
 emulated network. The table replaces that of the file BENCH_PAGE, if that is set."""
@@ -22,7 +22,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration"))
 from support.mesh import ADDRESSES
 from support.story import Story, expect, run
 from table import Table, amount
-from wan_clusters import LEADER, TIMEOUT_S, Regions
+from wan_clusters import LEADER, Regions
 
 # Title, whether it is etcd, and MESH_TCP.
 COLUMNS = {"phalanx": ("Phalanx", False, "cubic"), "no-bbr": ("Phalanx without BBR", False, "lock cubic"),
@@ -150,13 +150,6 @@ def small_puts(regions: Regions) -> Rows:
             median(times), times[math.ceil(0.99 * len(times)) - 1], unit=1000)
 
 
-def cut_link(regions: Regions) -> Rows:
-    with small_calls(regions):
-        regions.mesh.run("cut", LEADER, "sin")
-        yield "London to Singapore is cut: until all five serve (s)", seconds_until(
-            lambda: regions.get_s("sin") < TIMEOUT_S and regions.all_serve())
-
-
 def lost_leader(regions: Regions) -> Rows:
     with small_calls(regions):
         regions.mesh.run("kill", LEADER)
@@ -166,7 +159,7 @@ def lost_leader(regions: Regions) -> Rows:
 
 
 PARTS = {part.__name__: part
-         for part in (large_puts, bulk_import, clean_links, replacement, small_puts, cut_link, lost_leader)}
+         for part in (large_puts, bulk_import, clean_links, replacement, small_puts, lost_leader)}
 
 
 def measure(part: str, column: str) -> list[tuple[str, str]]:
