@@ -20,8 +20,11 @@
 #define SLOW_YIELD_US 1500
 #define REST_US 1000000
 
+/* The thread that polls can fill one core, and the others need another. */
+#define CORES_MIN 2
+
 static bool is_enabled;
-static atomic_bool is_polling[BUSY_POLL_KINDS];
+static atomic_bool is_polling;
 static _Atomic uint64_t wasted_ns;
 
 /* ---- Decisions ------------------------------------------------------------------------------- */
@@ -44,7 +47,7 @@ void busy_poll_note_yield(struct busy_poll *poll, uint64_t began_at_us, uint64_t
 /* ---- Polling --------------------------------------------------------------------------------- */
 
 void busy_poll_enable(void) {
-    is_enabled = cores_available("") >= BUSY_POLL_KINDS;
+    is_enabled = cores_available("") >= CORES_MIN;
 }
 
 /* The look that finds the event does real work, such as reading a socket, so it is not counted. */
@@ -66,10 +69,10 @@ static bool look_until(struct busy_poll *poll, bool (*has_event)(void *context),
 bool busy_poll_await(struct busy_poll *poll, bool (*has_event)(void *context), void *context) {
     poll->wait_began_at_us = clock_us();
     if (!is_enabled || !busy_poll_is_worthwhile(poll, poll->wait_began_at_us) ||
-        atomic_exchange(&is_polling[poll->kind], true))
+        atomic_exchange(&is_polling, true))
         return false;
     bool is_found = look_until(poll, has_event, context);
-    atomic_store(&is_polling[poll->kind], false);
+    atomic_store(&is_polling, false);
     return is_found;
 }
 

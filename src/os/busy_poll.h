@@ -7,7 +7,7 @@
  *   - Its events have followed each other closely for a while. Heartbeats and a light load do not.
  *   - No other program has needed the core lately. The thread yields before each look, and a slow
  *     yield makes it rest.
- *   - No other thread of its kind is polling.
+ *   - No other thread of this process is polling.
  *
  * A thread calls busy_poll_await(), sleeps if that fails, and then calls busy_poll_end_wait(). */
 #ifndef PHALANX_BUSY_POLL_H
@@ -16,14 +16,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum busy_poll_kind { BUSY_POLL_GRPC, BUSY_POLL_LOG_WRITER, BUSY_POLL_KINDS };
-
-/* One thread's own. It sets `kind`, and zeroes the rest. The moments are of clock_us(). */
+/* One thread's own. It begins as zeros. The moments are of clock_us(). */
 struct busy_poll {
-    enum busy_poll_kind kind;
     uint64_t wait_began_at_us;
-    uint64_t
-        busy_since_us; /* no long wait has ended since then; 0: the thread has not waited yet */
+    uint64_t busy_since_us; /* no long wait has ended since then; 0: before the first wait */
     uint64_t rests_until_us;
 };
 

@@ -1,6 +1,5 @@
 #include "runtime/log_writer.h"
 
-#include "os/busy_poll.h"
 #include "os/exit_status.h"
 #include "os/logger.h"
 #include "os/worker.h"
@@ -18,7 +17,6 @@ struct log_writer {
     struct store_log *log;
     struct event_queue *event_queue;
     struct write_order order;
-    struct busy_poll poll;
     struct worker worker;
     /* Under the worker's mutex: */
     struct replica_events batches;
@@ -53,23 +51,13 @@ static bool has_work(const struct log_writer *w) {
            w->commit_index != 0;
 }
 
-static bool looks_for_work(void *context) {
-    struct log_writer *w = context;
-    worker_lock(&w->worker);
-    bool is_found = has_work(w);
-    worker_unlock(&w->worker);
-    return is_found;
-}
-
 /* False when the writer stops and nothing is left. */
 static bool take_work(struct log_writer *w, struct log_work *ret_work) {
     STAILQ_INIT(&ret_work->batches);
     STAILQ_INIT(&ret_work->jobs);
-    (void)busy_poll_await(&w->poll, looks_for_work, w); /* the loop below looks again */
     worker_lock(&w->worker);
     while (!has_work(w) && !w->worker.is_stopping)
         worker_wait(&w->worker);
-    busy_poll_end_wait(&w->poll);
     bool is_working = has_work(w);
     STAILQ_CONCAT(&ret_work->batches, &w->batches);
     STAILQ_CONCAT(&ret_work->jobs, &w->jobs);
@@ -195,7 +183,6 @@ enum status log_writer_new(struct store_log *log, raft_index next, struct event_
     if (!w)
         return STATUS_NO_MEMORY;
     w->log = log;
-    w->poll.kind = BUSY_POLL_LOG_WRITER;
     w->order.next = next;
     w->event_queue = event_queue;
     STAILQ_INIT(&w->batches);
