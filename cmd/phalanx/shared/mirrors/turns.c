@@ -37,8 +37,8 @@ static uint32_t own_number(const struct mirror_turns *t) {
 /* With a suffix, the result is the end of a span that includes the key. */
 static void print_key(char ret_key[static KEY_BYTES_MAX + 1], const char *record, uint32_t number,
                       const char *suffix) {
-    CHECK(snprintf(ret_key, KEY_BYTES_MAX + 1, "%s-%08" PRIx32 "%s", record, number, suffix) <=
-          (int)KEY_BYTES_MAX);
+    CHECK(strlen(record) + KEY_SUFFIX_BYTES <= KEY_BYTES_MAX + 1);
+    (void)snprintf(stpcpy(ret_key, record), KEY_SUFFIX_BYTES, "-%08" PRIx32 "%s", number, suffix);
 }
 
 bool mirror_turns_init(struct mirror_turns *t, const char *command, const char *host_name,
