@@ -15,6 +15,9 @@
 #define WINDOW_FIRST ((int64_t)16)
 #define WINDOW_MAX ((int64_t)1024)
 
+/* After this many versions without a change, the key index is asked for the next one. */
+#define QUIET_VERSIONS_MIN ((int64_t)1024)
+
 /* Keys and values of one page, unless its first change is larger. */
 #define PAGE_BYTES_MAX MIB
 
@@ -26,6 +29,7 @@ struct walk {
     struct kv_inspector *in;
     struct kv_span_set readable;
     size_t page_bytes;
+    int64_t quiet_versions; /* scanned since the last change that was listed */
     int64_t window_first;
     bool is_marked[WINDOW_MAX]; /* by revision, from `window_first` */
 };
@@ -47,6 +51,7 @@ static enum status scan(struct walk *walk, struct kv_place first, int64_t last,
         kv__cursor_seek_in_table(&cursor, &walk->in->m->view, kv__internal_key(&key));
     while (status == STATUS_OK && kv__key_place(cursor.key).revision <= last) {
         struct kv_version version;
+        walk->quiet_versions++;
         status = kv__version_decode(cursor.key, cursor.record, &version);
         if (status == STATUS_OK && is_wanted(walk, version.key))
             status = visit(walk, &version);
@@ -190,12 +195,12 @@ static enum status skip_quiet(struct walk *walk, int64_t keys_max, int64_t *last
     return status == STATUS_STALE ? STATUS_OK : status;
 }
 
-/* The index is tried each time that the run of revisions without a change has doubled, for as many
- * keys as the run has revisions. So a large folder spends at most as much there as in its scan. */
+/* The index is tried each time that the run of versions without a change has doubled, for as many
+ * keys as the run has versions. So a large folder spends at most as much there as in its scan. */
 static enum status list_windows(struct walk *walk, int64_t oldest, int64_t last) {
     const struct kv_view *view = &walk->in->m->view;
     const uint64_t end_at_work = view->work + PAGE_WORK_MAX;
-    int64_t quiet_revisions = 0, next_try = WINDOW_MAX;
+    int64_t next_try = QUIET_VERSIONS_MIN;
     enum status status = STATUS_OK;
     for (int64_t width = WINDOW_FIRST; status == STATUS_OK && last >= oldest;) {
         if (view->work > end_at_work)
@@ -203,14 +208,13 @@ static enum status list_windows(struct walk *walk, int64_t oldest, int64_t last)
         int64_t first = last - oldest < width ? oldest : last - width + 1;
         size_t count_before = walk->in->result->change_count;
         status = list_window(walk, first, last);
-        quiet_revisions += last - first + 1;
         last = first - 1;
         if (walk->in->result->change_count > count_before) {
-            quiet_revisions = 0;
-            next_try = WINDOW_MAX;
-        } else if (status == STATUS_OK && quiet_revisions >= next_try) {
-            status = skip_quiet(walk, quiet_revisions, &last);
-            next_try *= 2;
+            walk->quiet_versions = 0;
+            next_try = QUIET_VERSIONS_MIN;
+        } else if (status == STATUS_OK && walk->quiet_versions >= next_try) {
+            status = skip_quiet(walk, walk->quiet_versions, &last);
+            next_try = 2 * walk->quiet_versions;
         }
         if (width < WINDOW_MAX)
             width *= 2;

@@ -365,6 +365,31 @@ static void a_quiet_folder_costs_no_more_in_a_longer_history(void **state) {
     assert_in_range(work_to_list_both_changes(r, last), 1, work + work / 4);
 }
 
+/* An import writes many versions in each revision. */
+static void put_in_batches(struct applier *r, int revisions) {
+    enum { BATCH = 100 };
+    char keys[BATCH][16];
+    struct kv_op puts[BATCH];
+    for (int i = 0; i < BATCH; i++) {
+        (void)snprintf(keys[i], sizeof keys[i], "other/%d", i);
+        puts[i] = a_put(keys[i], "v");
+    }
+    for (int i = 0; i < revisions; i++)
+        (void)applier_txn(r, &(struct kv_txn){.success = puts, .success_count = BATCH});
+}
+
+static void a_quiet_folder_costs_no_more_beside_large_revisions(void **state) {
+    struct applier *r = *state;
+    const struct kv_op delete = a_delete("quiet/a", "");
+    put_often(r, "quiet/a", 1);
+    int64_t last =
+        applier_txn(r, &(struct kv_txn){.success = &delete, .success_count = 1}).revision;
+    put_in_batches(r, 50);
+    uint64_t work = work_to_list_both_changes(r, last);
+    put_in_batches(r, 200);
+    assert_in_range(work_to_list_both_changes(r, last), 1, work + work / 4);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, applier_setup, applier_teardown)
 
 int main(void) {
@@ -377,6 +402,7 @@ int main(void) {
         TEST(versions_come_in_pages_down_to_the_compaction),
         TEST(changes_come_in_pages_down_to_the_compaction),
         TEST(a_quiet_folder_costs_no_more_in_a_longer_history),
+        TEST(a_quiet_folder_costs_no_more_beside_large_revisions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
