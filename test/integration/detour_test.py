@@ -136,7 +136,7 @@ def has_vanished(mesh):
 
 @test
 def only_a_leader_whose_machine_is_silent_has_vanished(story):
-    """Followers judge after 4.5 s. The timeout is long, so that a loaded machine does not stretch the blackout past that."""
+    """Followers judge after 4.5 s. That is long, so that a loaded machine does not stretch the blackout past it."""
     mesh = Mesh(story, ELECTION=40)
     region = region_of(mesh.wait_until_all_follow())
     mesh.signal(region, signal.SIGSTOP)

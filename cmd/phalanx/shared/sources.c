@@ -34,7 +34,8 @@ bool cli_sources_open_backup(struct cli_sources *s, const struct cli_flags *flag
     const struct backup_location location = {.url = url,
                                              .keys = getenv("BACKUP_KEY"),
                                              .key_file = getenv("BACKUP_KEY_FILE")};
-    const struct backup_observer observer = {&s->progress, s->omits_warnings ? NULL : warn, show_progress};
+    const struct backup_observer observer = {&s->progress, s->omits_warnings ? NULL : warn,
+                                             show_progress};
     if (backup_open(&location, &observer, &s->sources.backup, &s->failure) != STATUS_OK)
         return false;
     if (!flags->allows_plaintext)

@@ -199,9 +199,9 @@ static void what_came_back_is_proposed_when_this_node_leads(void **state) {
 static void a_new_leader_holds_back_only_a_write_that_reads_the_past(void **state) {
     (void)state;
     uint8_t data[128];
-    const struct kv_op ops[] = {
-        {.kind = KV_OP_RANGE, .range = {.span.key = bytes_of_text("k"), .revision = 1}},
-        a_put("k", "v")};
+    const struct kv_op ops[] = {{.kind = KV_OP_RANGE,
+                                 .range = {.span.key = bytes_of_text("k"), .revision = 1}},
+                                a_put("k", "v")};
     const struct kv_txn txn = {SUCCESS(ops)};
     const struct kv_request request = {.operation = KV_TXN,
                                        .txn = bytes_of(data, kv_txn_size(&txn)),
