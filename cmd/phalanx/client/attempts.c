@@ -1,5 +1,6 @@
 /* Makes attempts at a caller's servers until a request has an outcome or its time is up. */
 #include "base/address.h"
+#include "kv/inspect.h"
 #include "os/clock.h"
 #include "phalanx/client/caller_internal.h"
 #include "phalanx/client/denial.h"
@@ -260,17 +261,42 @@ static int64_t revision_read_by(const struct kv_request *request, const struct k
     return begins_with_range ? txn->success->range.revision : 0;
 }
 
+struct compaction_query {
+    bool is_stale;
+    int64_t revision;
+};
+
+/* An empty page of changes has the revision. A status has it too, but may be out of date. */
+static void attempt_compaction(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                               struct rpc_outcome *ret_outcome) {
+    struct compaction_query *query = context;
+    struct kv_inspection inspection = {KV_INSPECT_CHANGES, .after_revision = INT64_MAX};
+    const struct kv_request request = kv_inspection_request(&inspection, query->is_stale);
+    struct kv_inspected page = {0};
+    rpc_client_inspect(client, &request, timeout_ms, &page, ret_outcome);
+    query->revision = page.compacted_revision;
+}
+
+enum cli_exit cli_caller_compaction(struct cli_caller *caller, const char *command,
+                                    int64_t *ret_revision) {
+    struct compaction_query query = {0};
+    enum cli_exit end = cli_caller_read(caller, command, true, attempt_compaction, &query);
+    *ret_revision = query.revision;
+    return end;
+}
+
 /* etcd's API calls hidden values compacted. They are hidden if the server still has them. */
 static void tell_hidden_from_compacted(struct pursuit *p) {
     struct cli_caller *caller = p->caller;
     int64_t revision = revision_read_by(p->request, p->txn);
-    struct node_status status;
     struct rpc_outcome outcome;
-    if (p->outcome.code != RPC_OUT_OF_RANGE || !strstr(p->outcome.detail, "compacted"))
+    if (revision <= 0 || p->outcome.code != RPC_OUT_OF_RANGE ||
+        !strstr(p->outcome.detail, "compacted"))
         return;
-    cli_caller__ask(caller, cli_pool_client(caller->pool), cli_caller__attempt_status, &status,
+    struct compaction_query query = {.is_stale = p->request->is_stale};
+    cli_caller__ask(caller, cli_pool_client(caller->pool), attempt_compaction, &query,
                     p->deadline_ms, &outcome);
-    if (outcome.code == RPC_OK && revision > 0 && revision >= status.compact_revision)
+    if (outcome.code == RPC_OK && revision >= query.revision)
         (void)snprintf(caller->failures[p->asked].detail, sizeof outcome.detail,
                        "the values at revision %" PRId64 " are " CLI_HIDDEN_TEXT "; root can "
                        "read them, and `phalanx log` lists the changes",

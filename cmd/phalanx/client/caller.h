@@ -69,7 +69,9 @@ enum cli_exit cli_caller_write(struct cli_caller *caller, const char *command, c
 enum cli_exit cli_caller_read_keys(struct cli_caller *caller, const char *command, struct bytes key,
                                    bool is_prefix, cli_attempt *attempt, void *context);
 
-/* Likewise for the status of a server, and for the members. */
+/* Likewise for the revision of the last compaction, the status of a server, and the members. */
+enum cli_exit cli_caller_compaction(struct cli_caller *caller, const char *command,
+                                    int64_t *ret_revision);
 enum cli_exit cli_caller_status(struct cli_caller *caller, const char *command,
                                 struct node_status *ret_status);
 enum cli_exit cli_caller_members(struct cli_caller *caller, const char *command,

@@ -1,5 +1,7 @@
 #include "cli/served.h"
 
+#include "kv/inspect.h"
+#include "kv/pin.h"
 #include "os/clock.h"
 #include "phalanx/commands.h"
 #include "rpc/server/server.h"
@@ -136,16 +138,35 @@ static struct kv_response respond(struct kv_request request) {
     return response;
 }
 
+static enum status go_on(void *context) {
+    (void)context;
+    return STATUS_OK;
+}
+
+static void reply_to_inspection(struct rpc_call *call, const struct kv_request *request) {
+    struct kv_pin *pin;
+    struct kv_response response;
+    CHECK(kv_pin_new(cluster->applier->machine, request, &pin) == STATUS_OK);
+    kv_pin_inspect(pin, go_on, NULL, &response);
+    rpc_reply(call, &response);
+    kv_pin_free(cluster->applier->machine, pin);
+}
+
 static enum status on_request(void *context, struct rpc_call *call,
                               const struct kv_request *request, uint64_t wait_ms) {
     (void)context, (void)wait_ms;
     pthread_mutex_lock(&turn);
-    const struct kv_response response = respond(*request);
-    rpc_reply(call, &response);
+    if (request->operation == KV_INSPECT) {
+        reply_to_inspection(call, request);
+    } else {
+        const struct kv_response response = respond(*request);
+        rpc_reply(call, &response);
+    }
     pthread_mutex_unlock(&turn);
     return STATUS_OK;
 }
 
+/* It names no compaction, as a status that is out of date. */
 static void on_status(void *context, struct node_status *ret_status) {
     (void)context;
     *ret_status = (struct node_status){.cluster_id = cluster->id, .leader = 1, .is_ready = true};
