@@ -198,7 +198,11 @@ def each_folder_has_reports_and_a_change_of_either_can_be_the_correction(story):
         hosts.run(name, "-check", '[ "$COLOR $SECRET" != "green old" ]', "-exec-timeout", "3s",
                   folders=("shop/prod/settings", "shop/prod/secrets"))
     hosts.wait_for("loaded", folder="shop/prod/secrets")
-    expect(hosts.deliver("green", "shop/prod/settings")[0] == ERROR and len(hosts.starts("green", "old")) == 1)
+    status, lines = hosts.deliver("green", "shop/prod/settings")
+    expect(status == ERROR and "together" not in str(lines) and len(hosts.starts("green", "old")) == 1, lines)
+    write(hosts.sh, "put vault/OTHER unrelated")
+    status, said, _ = hosts.sh("cp", "vault", "shop/prod/secrets", "-wait", "3m", *PATIENT)
+    expect(status == ERROR and re.search(rb"together: .*shop/prod/settings", said), said)
     write(hosts.sh, "put vault/SECRET new")
     said = hosts.sh.ok("cp", "vault", "shop/prod/secrets", "-wait", "3m", *PATIENT)
     expect(b"2 of 2 hosts" in said and sorted(hosts.starts("green", "new")) == ["a", "b"], said)

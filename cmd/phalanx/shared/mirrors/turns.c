@@ -276,12 +276,29 @@ enum cli_exit mirror_turns_advance(struct mirror_turns *t, struct cli_caller *ca
     return CLI_EXIT_OK;
 }
 
+/* The folder that a user has just written need not be the cause. */
+static void name_changed_folders(struct mirror_turns *t) {
+    struct failure names = {"it has tried the changes of these together:"};
+    size_t count = 0;
+    for (size_t i = 0; i < t->host.folder_count; i++) {
+        if (t->folders[i].newest == t->folders[i].running)
+            continue;
+        failure_print(&names, "%s %s", names.text,
+                      cli_quote_key(bytes_of_text(t->keys[i].folder)).text);
+        count++;
+    }
+    if (count > 1)
+        cli_tail_add_line(&t->failure, names.text);
+}
+
 void mirror_turns_finish(struct mirror_turns *t, const struct cli_tail *failure,
                          bool has_recovered) {
     CHECK(t->step == TURN_GO);
     t->host.tried = t->seen;
     t->host.verdict = failure == NULL ? TURN_GOOD : has_recovered ? TURN_BAD : TURN_NO_VERDICT;
     t->failure = failure != NULL ? *failure : (struct cli_tail){0};
+    if (t->host.verdict == TURN_BAD)
+        name_changed_folders(t);
     if (t->host.verdict != TURN_NO_VERDICT) {
         t->rest_ms = 0;
         return;
