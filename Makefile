@@ -294,8 +294,7 @@ mesh: release-programs ## chaos in five emulated regions, also with loss, large 
 	  'test/upgrade/run.sh -- $(CHAOS) --driver mixed --rounds $(call scaled,5)' \
 	  'PHALANX_ROUNDS=1 $(ON_RELEASE) /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays' \
 	  | $(TWO_AT_A_TIME)
-	etcd=$$(test/foreign/tools.sh etcd) && PATH=$$etcd:$$PATH test/upgrade/run.sh -- $(ON_RELEASE) test/bench/outages.py \
-	  --columns phalanx rule etcd old-leader new-leader
+	etcd=$$(test/foreign/tools.sh etcd) && PATH=$$etcd:$$PATH test/upgrade/run.sh -- $(ON_RELEASE) test/bench/outages.py --columns phalanx rule etcd old-leader new-leader
 
 harmless-faults: release-programs ## overlap faults that damage no data; the cluster must recover by itself; needs root
 	scripts/setup.sh test
