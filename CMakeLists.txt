@@ -1,4 +1,5 @@
-cmake_minimum_required(VERSION 3.25)
+# Phalanx is written for CMake 4.4. The images and a fresh Debian still build it with Debian's tools.
+cmake_minimum_required(VERSION 3.25...4.4)
 
 # file(GLOB) would take brackets for a pattern, and protoc splits its paths at colons.
 if(CMAKE_CURRENT_SOURCE_DIR MATCHES "[][:]")
@@ -20,7 +21,7 @@ set(PHALANX_UPB_GENERATOR "" CACHE FILEPATH "protoc-gen-upb of another build; em
 set(PHALANX_SANITIZE "" CACHE STRING "Sanitizers, for example address,undefined")
 set(PHALANX_COMMIT "" CACHE STRING "Commit to report; empty asks git")
 
-set(CMAKE_C_STANDARD 17)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_CXX_STANDARD 17)
