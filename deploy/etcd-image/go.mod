@@ -1,7 +1,7 @@
 // Pins the etcdctl, etcdutl and gRPC proxy of the image for etcd's users.
 module tools
 
-go 1.26.8
+go 1.27.5
 
 tool (
 	go.etcd.io/etcd/etcdctl/v3

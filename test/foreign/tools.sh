@@ -13,7 +13,7 @@ set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 tools=${PHALANX_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/phalanx}
-go_version=1.26.8
+go_version=1.27.5
 
 fail() {
     echo "tools: $*" >&2

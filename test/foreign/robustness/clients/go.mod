@@ -1,11 +1,11 @@
 module phalanx/robustness
 
-go 1.26.0
+go 1.27.0
 
 require (
 	go.etcd.io/etcd/tests/v3 v3.7.4
-	go.uber.org/zap v1.27.1
-	golang.org/x/time v0.15.0
+	go.uber.org/zap v1.28.0
+	golang.org/x/time v0.16.0
 )
 
 require (
