@@ -35,8 +35,8 @@ ifneq ($(and $(wildcard /sys/fs/cgroup/cgroup.controllers),$(wildcard /run/syste
 UNDER ?= systemd-run --scope -p Delegate=yes
 endif
 
-# This folder exists only where scripts/setup.sh could not use apt; see third_party/README.md.
-export PATH := $(CURDIR)/build/pinned/tools/bin:$(PATH)
+# The tests' Python, and the tools that scripts/setup.sh installs where it cannot use apt; see third_party/README.md.
+export PATH := $(CURDIR)/build/python/bin:$(CURDIR)/build/pinned/tools/bin:$(PATH)
 
 # With CDPATH, `cd` prints the folder, which scripts would take for a part of their own path.
 unexport CDPATH
@@ -245,30 +245,30 @@ model: ## search a model of the read leases for a stale read, with spin
 soak: build ## long runs: API stress, crashes, power loss, corruption, misbehaving clients
 	scripts/setup.sh test
 	test/stress/run.sh --seconds $(call scaled,3600) --seed $${PHALANX_SEED:-$$(date +%s)}
-	PHALANX_ROUNDS=$(call scaled,200) /usr/bin/python3 test/integration/crash_test.py
-	PHALANX_ROUNDS=$(call scaled,50) /usr/bin/python3 test/integration/powercut_test.py
-	PHALANX_ROUNDS=$(call scaled,500) /usr/bin/python3 test/integration/pause_test.py
-	PHALANX_ROUNDS=$(call scaled,200) /usr/bin/python3 test/integration/damage_random_test.py
-	PHALANX_ROUNDS=1 PHALANX_RUDE_SECONDS=$(call scaled,3600) /usr/bin/python3 \
+	PHALANX_ROUNDS=$(call scaled,200) python3 test/integration/crash_test.py
+	PHALANX_ROUNDS=$(call scaled,50) python3 test/integration/powercut_test.py
+	PHALANX_ROUNDS=$(call scaled,500) python3 test/integration/pause_test.py
+	PHALANX_ROUNDS=$(call scaled,200) python3 test/integration/damage_random_test.py
+	PHALANX_ROUNDS=1 PHALANX_RUDE_SECONDS=$(call scaled,3600) python3 \
 	  test/integration/rude_client_test.py survives_all_of_them_at_once_and_can_be_emptied
-	PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/key_rotation_test.py
-	PHALANX_ROUNDS=$(call scaled,200) /usr/bin/python3 test/integration/bootstrap_soak.py
-	/usr/bin/python3 test/integration/soak.py --runs $(call scaled,20) --seconds 300
-	/usr/bin/python3 test/integration/soak.py --holders --runs $(call scaled,10) --seconds 300
+	PHALANX_ROUNDS=1 python3 test/integration/key_rotation_test.py
+	PHALANX_ROUNDS=$(call scaled,200) python3 test/integration/bootstrap_soak.py
+	python3 test/integration/soak.py --runs $(call scaled,20) --seconds 300
+	python3 test/integration/soak.py --holders --runs $(call scaled,10) --seconds 300
 	$(if $(filter 0,$(MINUTES)),,$(MAKE) soak-steady)
 
 soak-steady: programs ## two hours of constant load; fails if memory, disk use or descriptors keep growing
 	scripts/setup.sh test
-	/usr/bin/python3 test/bench/steady.py --minutes $(or $(MINUTES),120)
+	python3 test/bench/steady.py --minutes $(or $(MINUTES),120)
 
 large-entries: programs ## delete millions of keys on three nodes in 512 MB cgroups; needs root
 	scripts/setup.sh test
-	$(UNDER) /usr/bin/python3 test/large/large_entries_test.py
-	$(UNDER) /usr/bin/python3 test/large/leases_test.py
+	$(UNDER) python3 test/large/large_entries_test.py
+	$(UNDER) python3 test/large/leases_test.py
 
 volumes: programs ## overwrite Fly.io's volumes at the manual's share, with a backup, then repair in place; needs root; TESTS= selects
 	scripts/setup.sh test
-	/usr/bin/python3 test/large/volumes_test.py $(TESTS)
+	python3 test/large/volumes_test.py $(TESTS)
 
 memory: release-programs ## run the cases that depend on resident memory or a byte rate, one at a time; needs root; TESTS= selects
 	scripts/setup.sh test
@@ -276,23 +276,23 @@ memory: release-programs ## run the cases that depend on resident memory or a by
 
 noisy: release-programs ## run bursts and noisy neighbors in cgroups of 128 MB to 8 GB; needs root and Go
 	scripts/setup.sh test
-	$(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/bursts.py
-	$(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/noisy_neighbor.py
+	$(UNDER) $(ON_RELEASE) python3 test/large/bursts.py
+	$(UNDER) $(ON_RELEASE) python3 test/large/noisy_neighbor.py
 
 # The sweep needs symbols, which the release build lacks.
 heap-sweep: programs ## search every method for memory that admission does not count; gates nothing
 	scripts/setup.sh test
-	PHALANX_ROUNDS=1 /usr/bin/python3 test/stress/heap_test.py
+	PHALANX_ROUNDS=1 python3 test/stress/heap_test.py
 
 mesh: release-programs ## chaos in five emulated regions, also with loss, large values and the previous version; outages beside etcd; needs root and Go
 	scripts/setup.sh test
 	test/upgrade/run.sh -- true # builds the previous version
 	printf '%s\n' \
-	  'test/upgrade/run.sh -- $(UNDER) $(ON_RELEASE) /usr/bin/python3 test/large/fleet_test.py' \
+	  'test/upgrade/run.sh -- $(UNDER) $(ON_RELEASE) python3 test/large/fleet_test.py' \
 	  '$(CHAOS) --driver mesh --rounds $(call scaled,10)' \
 	  '$(CHAOS) --driver lossy --rounds $(call scaled,5)' \
 	  'test/upgrade/run.sh -- $(CHAOS) --driver mixed --rounds $(call scaled,5)' \
-	  'PHALANX_ROUNDS=1 $(ON_RELEASE) /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays' \
+	  'PHALANX_ROUNDS=1 $(ON_RELEASE) python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays' \
 	  | $(TWO_AT_A_TIME)
 	etcd=$$(test/foreign/tools.sh etcd) && PATH=$$etcd:$$PATH test/upgrade/run.sh -- $(ON_RELEASE) test/bench/outages.py --columns phalanx rule etcd old-leader new-leader
 
@@ -303,15 +303,15 @@ harmless-faults: release-programs ## overlap faults that damage no data; the clu
 accidents: build ## stage six incidents in five emulated regions, with dashboard screenshots; needs root
 	scripts/setup.sh test
 	scripts/setup.sh browser
-	/usr/bin/python3 test/accidents/stage.py --quiet $(call scaled,600)
+	python3 test/accidents/stage.py --quiet $(call scaled,600)
 
 # The last script bounds the loss to two seconds, so its cases run alone.
 backup-faults: export BACKUP_FAULT_SEEDS = 1-$(call scaled,40)
 backup-faults: programs ## cross the backup's faults under 40 seeds
 	scripts/setup.sh test
 	set -e; for name in safety s3 retention; do \
-	  PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/backup_$${name}_test.py; done
-	PHALANX_ROUNDS=1 PHALANX_JOBS=1 /usr/bin/python3 test/integration/backup_faults_test.py
+	  PHALANX_ROUNDS=1 python3 test/integration/backup_$${name}_test.py; done
+	PHALANX_ROUNDS=1 PHALANX_JOBS=1 python3 test/integration/backup_faults_test.py
 
 upgrade: release-programs ## test a rolling upgrade from the last release under load, and the rollback to it
 	scripts/setup.sh test
@@ -326,7 +326,7 @@ etcd-e2e: release-programs ## run etcd's black-box suites on phalanx-etcd; CONTR
 etcd-examples: programs ## run the manual's examples with those that need etcd and etcdctl; needs Go
 	scripts/setup.sh test
 	etcd=$$(test/foreign/tools.sh etcd) && export PATH=$$etcd:$$PATH && \
-	  /usr/bin/python3 -B test/integration/docs_test.py && /usr/bin/python3 -B test/integration/stored_data_test.py
+	  python3 -B test/integration/docs_test.py && python3 -B test/integration/stored_data_test.py
 
 etcd-tests: release-programs ## run etcd's own integration tests on Phalanx nodes; needs Go
 	scripts/setup.sh test
@@ -335,7 +335,7 @@ etcd-tests: release-programs ## run etcd's own integration tests on Phalanx node
 same-as-etcd: programs ## compare the responses of etcd and Phalanx to random requests; needs Go
 	scripts/setup.sh test
 	etcd=$$(test/foreign/tools.sh etcd 3.6.17) && export PATH=$$etcd:$$PATH && \
-	  /usr/bin/python3 test/foreign/etcd/requests_test.py && /usr/bin/python3 test/foreign/etcd/users_test.py
+	  python3 test/foreign/etcd/requests_test.py && python3 test/foreign/etcd/users_test.py
 
 robustness: release-programs ## run etcd's robustness traffic and validators under faults; needs root; CONTROL=1 tests etcd
 	scripts/setup.sh test
@@ -365,7 +365,7 @@ python-clients: programs ## run the test suites of etcd's Python clients on Phal
 firefox: programs ## run the cases of the dashboard's editor in Firefox
 	scripts/setup.sh test
 	scripts/setup.sh firefox
-	for name in edit drafts folder; do PHALANX_BROWSER=firefox /usr/bin/python3 test/integration/dashboard_$${name}_test.py || exit; done
+	for name in edit drafts folder; do PHALANX_BROWSER=firefox python3 test/integration/dashboard_$${name}_test.py || exit; done
 
 proxies: programs ## try haproxy, curl and etcd3gw on a node, and on etcd as the control
 	scripts/setup.sh test
@@ -422,7 +422,7 @@ backup-s3: programs ## back up to SeaweedFS, destroy all nodes and restore
 
 prometheus: programs ## check the alerts and the Grafana dashboard against a real Prometheus
 	scripts/setup.sh test
-	/usr/bin/python3 test/foreign/prometheus/prometheus_test.py
+	python3 test/foreign/prometheus/prometheus_test.py
 
 ##@ Benchmarks
 

@@ -13,7 +13,6 @@ block(PROPAGATE CMAKE_PREFIX_PATH CMAKE_C_FLAGS_INIT CMAKE_EXE_LINKER_FLAGS_INIT
   set(release ${checkout}/build/pinned/release)
   set(CMAKE_C_COMPILER ${tools}/bin/gcc CACHE FILEPATH "")
   set(CMAKE_CXX_COMPILER ${tools}/bin/g++ CACHE FILEPATH "")
-  set(PHALANX_PYTHON ${tools}/bin/python3 CACHE FILEPATH "")
   set(PROTOBUF_PROTOS ${tools}/include CACHE PATH "")
 
   # The tools bring other versions of some libraries, so those of the release come first.

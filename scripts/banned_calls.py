@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Finds plumbing that is written again outside its one home. `scripts/lint.py` runs it.
 
     scripts/banned_calls.py FILE...   paths from the root of the tree, which is the current folder

@@ -41,8 +41,8 @@ export PHALANX_HISTORY=${PHALANX_HISTORY:-$bin/phalanx-history}
     echo "chaos: there is no $PHALANX_HISTORY; run 'make build' first" >&2
     exit 1
 }
-/usr/bin/python3 -c 'import grpc, google.protobuf' 2>/dev/null || {
-    echo "chaos: python3-grpcio or python3-protobuf is missing; run 'scripts/setup.sh test' first" >&2
+[ -x "$root/build/python/bin/python3" ] || {
+    echo "chaos: the tests' Python modules are missing; run 'scripts/setup.sh test' first" >&2
     exit 1
 }
-PYTHONDONTWRITEBYTECODE=1 exec /usr/bin/python3 "$root/test/chaos/chaos.py" "$@"
+PYTHONDONTWRITEBYTECODE=1 exec "$root/build/python/bin/python3" "$root/test/chaos/chaos.py" "$@"

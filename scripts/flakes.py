@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Repeats test cases beside busy processes, and prints how often each one failed.
 
 The default is the cases whose own source differs from the upstream branch. A C test program counts as one case.

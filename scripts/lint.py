@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs each language's linter, and mypy on Python outside test/.
 
     scripts/lint.py           every file added after release 2.1.0; the format and the banned calls of all C files
@@ -26,6 +26,7 @@ CONFIG = ROOT / "scripts/lint"
 TOOLS = ROOT / "build/lint"
 PASSED = TOOLS / "passed"
 EXEMPT = CONFIG / "exempt.txt"
+CLANG_TIDY = "clang-tidy-22"
 GO_EXAMPLE = Path("docs/examples/go")
 EXAMPLE_PROTO = "phalanx/v1/kv.proto"
 FOLDERS = [".ci", "cmake", "cmd", "deploy", "docs", "proto", "scripts", "src", "test", "third_party"]
@@ -109,7 +110,7 @@ def shared_c_inputs() -> bytes:
     paths = [Path(".clang-tidy"), Path(__file__), Path("build/compile_commands.json")]
     for top in ("cmd", "proto", "src", "test"):
         paths += sorted(path for path in Path(top).rglob("*") if path.suffix in (".h", ".inc", ".proto"))
-    version = "".join(output_of("clang-tidy", "--version")).encode()
+    version = "".join(output_of(CLANG_TIDY, "--version")).encode()
     return hashlib.sha256(version + b"".join(path.read_bytes() for path in paths)).digest()
 
 
@@ -121,7 +122,7 @@ def c_commands(files: list[str]) -> list[Command]:
     PASSED.mkdir(parents=True, exist_ok=True)
     stamps = {file: PASSED / hashlib.sha256(shared + file.encode() + Path(file).read_bytes()).hexdigest()
               for file in files}
-    return [["sh", "-c", '"$@" && touch "$0"', stamp, "clang-tidy", "--quiet", "-p=build", *includes, file]
+    return [["sh", "-c", '"$@" && touch "$0"', stamp, CLANG_TIDY, "--quiet", "-p=build", *includes, file]
             for file, stamp in stamps.items() if not stamp.exists()]
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Install the Debian packages that building and testing need.
+# Install the Debian packages that building and testing need, and the tests' Python modules.
 #
 #   scripts/setup.sh build    what `make build` needs
 #   scripts/setup.sh quick    what `make test` needs on top
@@ -65,10 +65,7 @@ quick_packages=(
     openssl
     procps
     python3
-    python3-grpcio
-    python3-protobuf
-    python3-websocket
-    python3-yaml
+    python3-venv
 )
 
 # prometheus brings promtool.
@@ -85,13 +82,12 @@ test_packages=(
     nginx
     original-awk
     prometheus
-    python3-cryptography
     strace
     xfsprogs
 )
 
 lint_packages=(
-    clang-tidy
+    clang-tidy-22
     git
     python3-venv
     shellcheck
@@ -163,7 +159,7 @@ case "${1:-all}" in
     java) wanted=(default-jdk-headless maven) ;;
     fuzz) wanted=("${fuzz_packages[@]}") ;;
     browser) wanted=("${browser_packages[@]}") ;;
-    firefox) wanted=("${browser_packages[@]}" firefox-esr python3-websocket) ;;
+    firefox) wanted=("${browser_packages[@]}" firefox-esr) ;;
     model) wanted=("${model_packages[@]}") ;;
     runtime) wanted=("${runtime_packages[@]}") ;;
     package) wanted=("${package_packages[@]}") ;;
@@ -185,9 +181,18 @@ may_use_pinned() {
     [[ $goal =~ ^(build|quick)$ && ${PINNED:-} != 0 ]]
 }
 
+# An image copies this script without the checkout.
+finish() {
+    if [[ $goal =~ ^(quick|test|suite|all)$ && -f $checkout/test/requirements.txt ]]; then
+        "$checkout/scripts/python_packages.sh"
+    fi
+    exit 0
+}
+
 finish_with_pinned() {
     "$pinned" install release
-    exec "$pinned" install tools
+    "$pinned" install tools
+    finish
 }
 
 # Returns only if the pinned packages cannot replace the system's.
@@ -207,8 +212,8 @@ fi
 
 if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
     try_pinned "this system has no apt"
-    echo "setup: this is not a Debian system, so nothing is installed" >&2
-    exit 0
+    echo "setup: this is not a Debian system, so no system package is installed" >&2
+    finish
 fi
 
 # A virtual package counts as installed when something provides it.
@@ -286,7 +291,7 @@ for entry in "${wanted[@]}"; do
         check_grpc "$(dpkg-query -W -f='${Version}' libgrpc-dev)"
     fi
 done
-[ ${#missing[@]} -gt 0 ] || exit 0
+[ ${#missing[@]} -gt 0 ] || finish
 
 if ! as_root true 2>/dev/null; then
     try_pinned "installing packages needs root"
@@ -317,9 +322,10 @@ for entry in "${missing[@]}"; do
         exit 1
     fi
 done
-[ ${#chosen[@]} -gt 0 ] || exit 0
+[ ${#chosen[@]} -gt 0 ] || finish
 
 echo "setup: installing ${chosen[*]}"
 trap stop_new_services EXIT
 # dpkg would ask about a configuration file that exists already, and fail without a terminal.
 apt install -y --no-install-recommends -o Dpkg::Options::=--force-confold "${chosen[@]}"
+finish

@@ -109,8 +109,8 @@ set_tests_properties(docs/engine_example PROPERTIES LABELS docs PASS_REGULAR_EXP
 
 phalanx_test(model/read_lease model ${CMAKE_CURRENT_SOURCE_DIR}/model/check.sh quick)
 
-# Debian's own interpreter where there are several: it sees Debian's packages.
-set(PHALANX_PYTHON /usr/bin/python3 CACHE FILEPATH "Runs the real-process tests")
+# scripts/setup.sh creates this environment.
+set(PHALANX_PYTHON ${CMAKE_SOURCE_DIR}/build/python/bin/python3)
 
 function(phalanx_python_test name labels script)
   phalanx_test(${name} "${labels}" ${PHALANX_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Builds build/phalanx-VERSION-linux-ARCH.tar.gz, and leaves it unpacked in build/dist/root.
 The debug symbols go to build/phalanx-VERSION-symbols-ARCH.tar.gz and build/dist/symbols.
 

@@ -148,7 +148,7 @@ def flood(scene):
     address = "fdaa:0:7::70"
     subprocess.run(["ip", "-n", network, "addr", "add", f"{address}/128", "dev", "lo"], check=True)
     client = subprocess.Popen(
-        [*DIE_WITH_THE_TEST, "ip", "netns", "exec", network, "/usr/bin/python3",
+        [*DIE_WITH_THE_TEST, "ip", "netns", "exec", network, sys.executable,
          pathlib.Path(__file__).with_name("flood.py"), f"[{address}]:9000", "3600", *scene.files, TLS_NAME])
     yield f"{address} writes to {region} as fast as it can"
     client.kill()

@@ -45,6 +45,6 @@ done
 
 status=0
 ARM64_PROGRAMS=$folder/emulated PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1 \
-    /usr/bin/python3 test/arm64/arm64_test.py || status=$?
+    python3 test/arm64/arm64_test.py || status=$?
 ctest --test-dir "$folder" -L unit "${selected[@]}" --output-on-failure -j"$(nproc)" || status=$?
 exit $status

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Write and read latency from each of the five emulated cities, beside etcd if it is in PATH. Needs root.
 
 It is a program of its own, because the mesh moves its process into another network namespace."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """How long a restore of ten minutes of segments takes from a distant bucket, beside one round trip for each."""
 
 import shutil

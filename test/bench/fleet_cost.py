@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The cost of an idle fleet in five emulated regions, beside that of the previous release."""
 import os
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Three nodes with live data at 75 % of their quota take random overwrites. No put or health probe may fail.
 The control is a shorter run of the same load without a quota.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """How long a fault keeps five emulated regions from writing, beside etcd. London leads. Needs root.
 
 Each city starts ten puts a second at its own node, whatever became of the earlier ones. A cell is the longest

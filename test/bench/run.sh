@@ -91,7 +91,7 @@ if [ -n "${BENCH_PROGRAMS:-}" ]; then
     build=$build/measured
 fi
 export PYTHONDONTWRITEBYTECODE=1
-/usr/bin/python3 test/bench/bench.py "$build"
+python3 test/bench/bench.py "$build"
 if [[ " ${BENCH_PARTS-kubernetes} " == *" kubernetes "* ]]; then
     test/bench/kubernetes/run.sh "$build"
 fi

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Loss, large values and a lost leader in five emulated regions, beside etcd. Needs root.
 
 Each part of each column gets its own cluster and its own process, because a process can enter only one

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The server's instructions for a put and for an imported key, relative to the previous release.
 
 Valgrind counts them, so a busy machine hardly disturbs the result. The puts come through a Pipeline, because gRPC's

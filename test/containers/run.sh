@@ -25,4 +25,4 @@ if [ "$(id -u)" -ne 0 ]; then
     exit 1
 fi
 scripts/setup.sh containers
-PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1 exec /usr/bin/python3 test/containers/stages.py "$@"
+PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1 exec python3 test/containers/stages.py "$@"

@@ -16,7 +16,7 @@ test/foreign/tools.sh kubernetes >/dev/null
 
 run_on_archive() { # script case...
     local bin=$PWD/build/dist/root/bin
-    PHALANX_SERVER=$bin/phalanx-server PHALANX_CLI=$bin/phalanx PYTHONPATH=test/integration /usr/bin/python3 -B "$@"
+    PHALANX_SERVER=$bin/phalanx-server PHALANX_CLI=$bin/phalanx PYTHONPATH=test/integration python3 -B "$@"
 }
 
 run_on_archive test/dist/dist_test.py "$@"

@@ -14,4 +14,4 @@ if [[ ! ${1:-} =~ ^(file_systems|life|systemd|mistakes|mirror_units)$ ]] || [ "$
     exit 2
 fi
 export PYTHONPATH=test/integration:test/containers PYTHONDONTWRITEBYTECODE=1
-exec /usr/bin/python3 "test/hosts/$1_test.py" "${@:2}"
+exec python3 "test/hosts/$1_test.py" "${@:2}"

@@ -6,6 +6,7 @@ import pty
 import select
 import signal
 import subprocess
+import sys
 import termios
 
 from support import Skip, expect, main, test
@@ -143,7 +144,7 @@ def a_resized_terminal_ends_neither_a_waiter_nor_background_work(story):
 @test
 def a_terminal_reaches_the_job_with_each_key_once(story):
     sh = Shell(story.server().start().address)
-    lock = Container(story, sh.address, "lock", "held", "-ttl", "1h", "--", "/usr/bin/python3", "-c", COUNTER,
+    lock = Container(story, sh.address, "lock", "held", "-ttl", "1h", "--", sys.executable, "-c", COUNTER,
                      has_tty=True)
     lock.enter("", "ready")
     lock.enter("line\n", "read line")

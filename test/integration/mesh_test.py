@@ -8,6 +8,7 @@ import pathlib
 import random
 import re
 import statistics
+import sys
 import threading
 import time
 import urllib.request
@@ -38,7 +39,7 @@ for number in range(15):
 
 def writes_s(mesh, node):
     """How long writes through a node take a client in its own region, sorted."""
-    told = mesh.run("exec", region_of(node), "/usr/bin/python3", "-c", TIMING,
+    told = mesh.run("exec", region_of(node), sys.executable, "-c", TIMING,
                     str(ROOT / "test/integration"), node.address)
     return sorted(map(float, told.split()))
 
@@ -210,7 +211,7 @@ def work(mesh, busy, seconds):
     taken_ms, leaders = {}, {}
 
     def run(region):
-        told = mesh.run("exec", region, "/usr/bin/python3", "-c", WORK, str(ROOT / "test/integration"),
+        told = mesh.run("exec", region, sys.executable, "-c", WORK, str(ROOT / "test/integration"),
                         f"[{ADDRESSES[region]}]:9000", str(CROWD if region == busy else 1), str(seconds))
         leaders[region], *quickest_s = told.split()
         taken_ms[region] = 1000 * statistics.mean(map(float, quickest_s))
@@ -288,7 +289,7 @@ while time.monotonic() < end:
 
 
 def read_settings(mesh, region, seconds):
-    mesh.run("exec", region, "/usr/bin/python3", "-c", READ, str(ROOT / "test/integration"),
+    mesh.run("exec", region, sys.executable, "-c", READ, str(ROOT / "test/integration"),
              f"[{ADDRESSES[region]}]:9000", str(seconds), str(SETTINGS))
 
 

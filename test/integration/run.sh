@@ -17,7 +17,7 @@ done
 
 run_one() { # script; 77 means skipped
     local log=$LOGS/${1##*/}.log TIMEFORMAT='%0R s, CPU %0U+%0S s'
-    { time /usr/bin/python3 "$1"; } >"$log" 2>&1 || [ $? -eq 77 ] || {
+    { time python3 "$1"; } >"$log" 2>&1 || [ $? -eq 77 ] || {
         echo "FAILED $1: see $log"
         grep -A40 '^Traceback' "$log" || tail -40 "$log" # a hosted runner discards the file
         return 1

@@ -117,7 +117,20 @@ def switches_to_the_pinned_packages_if_only_those_of_the_tests_need_root(story):
     cache.parent.mkdir()
     cache.touch()
     done, calls = run_on(story, "scripts/native_or_container.sh", "test", **system)
-    expect(calls.endswith(" test-native\n") and " grpcio=" in calls and not cache.exists(), done, calls)
+    expect(calls.endswith(" test-native\n") and " python=" in calls and not cache.exists(), done, calls)
+
+
+@test
+def installs_the_python_modules_of_the_tests_until_they_change(story):
+    venv = 'mkdir -p $3/bin; cp $0 $3/bin/python3'
+    system = apt() | {"python3": f'[ "$2" != venv ] || {{ PATH=/bin; {venv}; }}'}
+    requirements = checkout(story) / "test/requirements.txt"
+    requirements.parent.mkdir()
+    shutil.copy(ROOT / ".python-version", checkout(story))
+    for goal, text, installs in (("build", "a", False), ("quick", "a", True), ("test", "a", False), ("test", "b", True)):
+        requirements.write_text(text)
+        done, calls = run_on(story, "scripts/setup.sh", goal, **system)
+        expect(done.returncode == 0 and ("pip install" in calls) == installs, done, calls)
 
 
 @test

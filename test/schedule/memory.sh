@@ -12,7 +12,7 @@ if ! scripts=$(grep -l '^@memory_test' test/{integration,stress}/*_test.py | gre
 fi
 failed=()
 for script in $scripts; do
-    /usr/bin/python3 -B "$script" || failed+=("$script")
+    python3 -B "$script" || failed+=("$script")
 done
 if [ ${#failed[@]} -gt 0 ]; then
     echo "memory: cases failed or were skipped in ${failed[*]}" >&2

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Stress every API method on a cluster whose rights and members keep changing.
 
 Random requests go over gRPC, Pipeline and HTTP, with sizes at each limit, and are cancelled at

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Compares a node's heap with its ledger.
 
 `make heap-sweep` also puts heavy loads on every method that reflection lists, and prints those that leave much memory

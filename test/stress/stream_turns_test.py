@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """How long new streams keep their turn at the gate of a 128 MB node. The passing of time is the subject."""
 
 import pathlib

@@ -12,13 +12,13 @@ from_pypi() { # name
     scripts/setup.sh proxies
     if ! cmp -s "$pins" "$folder/installed"; then
         echo "dependants: fetching $1 from PyPI"
-        /usr/bin/python3 -m venv --clear "$folder"
+        python3 -m venv --clear "$folder"
         "$folder/bin/pip" install --quiet --disable-pip-version-check --requirement "$pins"
         cp "$pins" "$folder/installed"
     fi
     etcd=$(test/foreign/tools.sh etcd)
     PATH="$etcd:$PATH:/usr/sbin" PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1 \
-        /usr/bin/python3 test/foreign/dependants/dependants_test.py "$1_on_etcd" "$1_on_phalanx"
+        python3 test/foreign/dependants/dependants_test.py "$1_on_etcd" "$1_on_phalanx"
 }
 
 [ $# -gt 0 ] || set -- milvus dynamo tooz coredns patroni kubernetes
@@ -27,7 +27,7 @@ for name; do
         milvus | dynamo | tooz) from_pypi "$name" ;;
         coredns)
             coredns=$(test/foreign/tools.sh coredns)
-            PATH="$coredns:$PATH" PYTHONPATH=test/integration /usr/bin/python3 -B test/foreign/dependants/coredns_test.py
+            PATH="$coredns:$PATH" PYTHONPATH=test/integration python3 -B test/foreign/dependants/coredns_test.py
             ;;
         patroni)
             scripts/setup.sh patroni

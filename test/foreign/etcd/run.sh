@@ -85,5 +85,5 @@ list_tests | grep -E -- "${1:-.}" | grep -vwFf <(sed -n 's/^\([^# ][^ ]*\).*/\1/
     xargs -r -P 8 -L 1 bash -c 'run_test "$@"' run_test | tee "$work/results"
 echo "etcd-tests: $(grep -c '^PASS' "$work/results") passed, $(grep -c '^SKIP' "$work/results") skipped," \
     "$(grep -c '^FAIL' "$work/results") failed; logs are in $work/logs"
-[ $# -gt 0 ] || (build_programs && PATH=$work/bin:$PATH /usr/bin/python3 "$here/move_back_test.py")
+[ $# -gt 0 ] || (build_programs && PATH=$work/bin:$PATH python3 "$here/move_back_test.py")
 ! grep -q '^FAIL' "$work/results"

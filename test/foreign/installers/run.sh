@@ -8,5 +8,5 @@ export PATH=$etcd:$PATH PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1
 export ETCD_CONTROL=${CONTROL:+$etcd/etcd}
 echo "installers: on ${ETCD_CONTROL:-Phalanx}"
 for file in test/foreign/installers/*_test.py; do
-    /usr/bin/python3 "$file"
+    python3 "$file"
 done

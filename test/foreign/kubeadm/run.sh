@@ -17,14 +17,14 @@ export PATH=$kubernetes:$etcd:$PATH PYTHONPATH=test/integration PYTHONDONTWRITEB
 if [ "$only" != etcd ]; then
     echo "kubeadm: on Phalanx"
     unset ETCD_CONTROL
-    /usr/bin/python3 test/foreign/kubeadm/runbook_test.py
-    /usr/bin/python3 test/foreign/kubeadm/kubeadm_test.py
-    /usr/bin/python3 test/foreign/kubeadm/switch_test.py
+    python3 test/foreign/kubeadm/runbook_test.py
+    python3 test/foreign/kubeadm/kubeadm_test.py
+    python3 test/foreign/kubeadm/switch_test.py
 fi
 if [ "$only" != phalanx ]; then
     echo "kubeadm: on etcd"
     export ETCD_CONTROL=$etcd/etcd
-    /usr/bin/python3 test/foreign/kubeadm/runbook_test.py
-    /usr/bin/python3 test/foreign/kubeadm/kubeadm_test.py
-    /usr/bin/python3 test/integration/member_lifecycle_test.py
+    python3 test/foreign/kubeadm/runbook_test.py
+    python3 test/foreign/kubeadm/kubeadm_test.py
+    python3 test/integration/member_lifecycle_test.py
 fi

@@ -11,4 +11,4 @@ PATH=$(test/foreign/tools.sh go):$PATH
 echo "kubernetes: building the API server; the first time this takes ten minutes on two cores"
 mkdir -p "$programs"
 (cd "$here" && nice go build -p 2 -o "$programs/" . k8s.io/apiextensions-apiserver)
-PHALANX_KUBERNETES=$programs PYTHONDONTWRITEBYTECODE=1 /usr/bin/python3 "$here/kubernetes_test.py" "$@"
+PHALANX_KUBERNETES=$programs PYTHONDONTWRITEBYTECODE=1 python3 "$here/kubernetes_test.py" "$@"

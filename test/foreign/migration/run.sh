@@ -15,11 +15,11 @@ case ${1:-} in
         for version in ${RELEASES:-3.4.16 3.5.36 3.6.17 3.7.4}; do
             echo "etcd $version"
             PHALANX_ETCD_BIN=$(../tools.sh etcd "$version")
-            /usr/bin/python3 etcd_test.py "${@:2}"
-            [ $# -gt 1 ] || /usr/bin/python3 in_place_test.py
-            [ $# -gt 1 ] || /usr/bin/python3 check_test.py
-            [ $# -gt 1 ] || /usr/bin/python3 connections_test.py
-            [ $# -gt 1 ] || /usr/bin/python3 runbooks_test.py
+            python3 etcd_test.py "${@:2}"
+            [ $# -gt 1 ] || python3 in_place_test.py
+            [ $# -gt 1 ] || python3 check_test.py
+            [ $# -gt 1 ] || python3 connections_test.py
+            [ $# -gt 1 ] || python3 runbooks_test.py
         done
         [ $# -gt 1 ] || ./run.sh past
         ;;
@@ -27,23 +27,23 @@ case ${1:-} in
         for version in ${RELEASES:-3.4.3 3.4.16 3.5.5 3.5.36 3.6.17 3.7.4}; do
             echo "etcd $version"
             PHALANX_ETCD_BIN=$(../tools.sh etcd "$version")
-            /usr/bin/python3 past_test.py "${@:2}"
+            python3 past_test.py "${@:2}"
         done
         ;;
     kubernetes)
         PHALANX_ETCD_BIN=$(../tools.sh etcd)
         KUBERNETES_BIN=$(../tools.sh kubernetes)
-        /usr/bin/python3 kubernetes_test.py
+        python3 kubernetes_test.py
         ;;
     fixtures)
         PHALANX_ETCD_BIN=$(../tools.sh etcd)
-        /usr/bin/python3 fixtures.py
+        python3 fixtures.py
         PHALANX_ETCD_BIN=$(../tools.sh etcd 3.4.16)
-        /usr/bin/python3 past_fixture.py
+        python3 past_fixture.py
         ;;
     bench)
         PHALANX_ETCD_BIN=$(../tools.sh etcd)
-        /usr/bin/python3 bench.py
+        python3 bench.py
         ;;
     *)
         echo "usage: run.sh etcd [CASE...] | past [CASE...] | kubernetes | fixtures | bench" >&2

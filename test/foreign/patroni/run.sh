@@ -9,7 +9,7 @@ programs=$PWD/build/patroni
 
 if [ ! -x "$programs/bin/patroni" ]; then
     echo "patroni: fetching it from PyPI"
-    /usr/bin/python3 -m venv "$programs"
+    python3 -m venv "$programs"
     "$programs/bin/pip" install --quiet --disable-pip-version-check --requirement test/foreign/pins/patroni.txt
 fi
-PHALANX_PATRONI=$programs PYTHONDONTWRITEBYTECODE=1 /usr/bin/python3 "$here/patroni_test.py" "$@"
+PHALANX_PATRONI=$programs PYTHONDONTWRITEBYTECODE=1 python3 "$here/patroni_test.py" "$@"

@@ -5,8 +5,8 @@ cd "$(dirname "$0")/../.."
 
 etcd=$(foreign/tools.sh etcd)
 environment=../build/proxies
-/usr/bin/python3 -m venv --system-site-packages "$environment"
-"$environment/bin/pip" install --quiet --constraint foreign/pins/etcd3gw.txt etcd3gw
+python3 -m venv "$environment"
+"$environment/bin/pip" install --quiet --requirement requirements.txt --constraint foreign/pins/etcd3gw.txt etcd3gw
 export PATH="$etcd:$PATH:/usr/sbin"
 for control in "$etcd/etcd" ""; do
     echo "== ${control:-Phalanx}"

@@ -13,7 +13,7 @@ fetch() {
     [ ! -e "$folder/is-complete" ] || return 0
     echo "python-clients: fetching $1 $2 from PyPI"
     rm -rf "$folder"
-    /usr/bin/python3 -m venv "$folder"
+    python3 -m venv "$folder"
     PIP_DISABLE_PIP_VERSION_CHECK=1 "$folder/bin/pip" install --quiet --use-pep517 "$1==$2" \
         --requirement "test/foreign/pins/$1.txt"
     PIP_DISABLE_PIP_VERSION_CHECK=1 "$folder/bin/pip" download --quiet --no-deps --no-binary "$1" \
@@ -27,4 +27,4 @@ fetch() {
 fetch etcd3 0.12.0
 fetch aetcd 1.0.0
 fetch etcd3gw 2.8.0
-PYTHONDONTWRITEBYTECODE=1 /usr/bin/python3 "$here/clients_test.py" "$@"
+PYTHONDONTWRITEBYTECODE=1 python3 "$here/clients_test.py" "$@"

@@ -14,5 +14,5 @@ mvn --quiet --file ../tls/pom.xml dependency:copy-dependencies "-DoutputDirector
 javac -cp "$tools/jars/*" -d "$tools" Workload.java
 [ $# -gt 0 ] || set -- {plaintext,tls}{,_and_a_slow_disk}
 for name; do # each has the time limit of a script
-    PATH="$etcd:$PATH:/usr/sbin" PYTHONPATH=../../integration /usr/bin/python3 restarts_test.py "$name"
+    PATH="$etcd:$PATH:/usr/sbin" PYTHONPATH=../../integration python3 restarts_test.py "$name"
 done

@@ -12,4 +12,4 @@ cmake --build build --target print_log phalanx-server-planted
 
 export PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1
 echo "robustness: on ${control:-Phalanx}"
-ETCD_CONTROL=$control /usr/bin/python3 test/foreign/robustness/robustness_test.py "$@"
+ETCD_CONTROL=$control python3 test/foreign/robustness/robustness_test.py "$@"

@@ -7,4 +7,4 @@ SEAWEEDFS_BIN=$(../tools.sh conda seaweedfs=4.18)
 
 isolate=(unshare --net)
 [ "$(id -u)" -eq 0 ] || isolate+=(--map-root-user)
-exec "${isolate[@]}" sh -c 'ip link set lo up && exec /usr/bin/python3 seaweedfs_test.py "$@"' sh "$@"
+exec "${isolate[@]}" sh -c 'ip link set lo up && exec python3 seaweedfs_test.py "$@"' sh "$@"

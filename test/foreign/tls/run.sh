@@ -9,8 +9,8 @@ etcd=$(foreign/tools.sh etcd)
 go=$(foreign/tools.sh go)
 export PATH="$etcd:$go:$PATH:/usr/sbin" PYTHONPATH=integration
 for script in integration/tls_{table,chains}_test.py; do
-    ETCD_CONTROL=$etcd/etcd /usr/bin/python3 "$script"
+    ETCD_CONTROL=$etcd/etcd python3 "$script"
 done
 for script in integration/{tls_table,tls_chains,cluster_key}_test.py foreign/tls/{differential,rollout,clients}_test.py; do
-    /usr/bin/python3 "$script"
+    python3 "$script"
 done

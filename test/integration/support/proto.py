@@ -17,9 +17,7 @@ def _make():
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     files = sorted(str(path.relative_to(ROOT / "proto")) for folder in ("phalanx/v1", "etcd")
                    for path in (ROOT / "proto" / folder).glob("*.proto"))
-    # A newer protoc in PATH, such as conda's, generates code that this Python's protobuf cannot load.
-    protoc = shutil.which("protoc", path=os.path.dirname(sys.executable)) or "protoc"
-    subprocess.run([protoc, f"--proto_path={ROOT / 'proto'}", f"--python_out={folder}", *files],
+    subprocess.run(["protoc", f"--proto_path={ROOT / 'proto'}", f"--python_out={folder}", *files],
                    check=True)
     sys.path.insert(0, folder)
 
@@ -33,7 +31,7 @@ try:
     import google.protobuf  # noqa: F401
     import grpc  # noqa: F401
 except ImportError as missing:
-    skip_script(f"{missing} for {sys.executable}; scripts/setup.sh test installs it for Debian's python3")
+    skip_script(f"{missing} for {sys.executable}; run `scripts/setup.sh test`, and use build/python/bin/python3")
 
 _make()
 kv = importlib.import_module("phalanx.v1.kv_pb2")

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs etcd's black-box suites, tests/common and tests/e2e, with phalanx-etcd in etcd's place.
 
 The suites are the Go module that go.mod names. Each test runs in its own network namespace, which has
