@@ -236,6 +236,14 @@ void __wrap_rpc_client_status(struct rpc_client *client, uint64_t timeout_ms,
         *ret_status = (struct node_status){.cluster_id = client->server->cluster->id};
 }
 
+/* The source is etcd, which hides no values. */
+void __wrap_rpc_client_inspect(struct rpc_client *client, const struct kv_request *request,
+                               uint64_t timeout_ms, struct kv_inspected *ret_inspected,
+                               struct rpc_outcome *ret_outcome) {
+    if (travel(client, world.now_ms + timeout_ms, ret_outcome))
+        ret_outcome->code = RPC_UNIMPLEMENTED;
+}
+
 bool __wrap_rpc_client_is_serving(struct rpc_client *client, uint64_t timeout_ms) {
     struct rpc_outcome outcome;
     return travel(client, world.now_ms + timeout_ms, &outcome);
