@@ -85,7 +85,7 @@ class Generator:
                 continue
             if depth > 4 or (self._is_extreme and self.random.random() < 0.2):
                 continue
-            if field.label == field.LABEL_REPEATED:
+            if field.is_repeated:
                 self._fill_list(getattr(message, field.name), field, depth)
             elif field.message_type:
                 self._fill(getattr(message, field.name), depth + 1)

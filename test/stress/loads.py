@@ -112,7 +112,7 @@ def _paths(descriptor, depth):
 
 
 def _is_list(field):
-    return field.label == field.LABEL_REPEATED
+    return field.is_repeated
 
 
 def _is_text(field):

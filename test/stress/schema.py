@@ -27,12 +27,11 @@ def _routes():
 def read_methods(client):
     """Every method that server reflection lists, by path."""
     pool = descriptor_pool.DescriptorPool()
-    factory = message_factory.MessageFactory(pool)
     routes = _routes()
     methods = {}
 
     def message_class(name):
-        return factory.GetPrototype(pool.FindMessageTypeByName(name.lstrip(".")))
+        return message_factory.GetMessageClass(pool.FindMessageTypeByName(name.lstrip(".")))
 
     for file in reflection._files(client):
         pool.Add(file)

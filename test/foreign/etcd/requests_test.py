@@ -61,7 +61,7 @@ class Requests:
 
     def fill(self, message, depth=0):
         for field in message.DESCRIPTOR.fields:
-            if field.label == field.LABEL_REPEATED:
+            if field.is_repeated:
                 for _ in range(self.random.choice((0, 0, 1, 2))):
                     if field.message_type:
                         self.fill(getattr(message, field.name).add(), depth + 1)

@@ -92,7 +92,7 @@ def _files(client):
 def _fill(message):
     """Something in each field, but not in those of inner messages."""
     for field in message.DESCRIPTOR.fields:
-        if field.label == field.LABEL_REPEATED or field.containing_oneof:
+        if field.is_repeated or field.containing_oneof:
             continue
         if field.type == field.TYPE_BYTES:
             setattr(message, field.name, b"a")
@@ -108,11 +108,10 @@ def methods(client):
     files = _files(client)
     for file in files:
         pool.Add(file)
-    factory = message_factory.MessageFactory(pool)
     for file in files:
         for service in pool.FindFileByName(file.name).services_by_name.values():
             for method in service.methods:
-                request = factory.GetPrototype(method.input_type)()
+                request = message_factory.GetMessageClass(method.input_type)()
                 if method.input_type.full_name in _SPECIAL:
                     request = type(request)(**_SPECIAL[method.input_type.full_name])
                 else:

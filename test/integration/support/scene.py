@@ -18,7 +18,7 @@ from support import expect
 from support.client import CallFailed  # support.proto has made the messages known
 
 import grpc
-from google.protobuf import descriptor_pool, symbol_database, text_format
+from google.protobuf import descriptor_pool, message_factory, text_format
 
 _NODES_OWN = ("cluster_id", "member_id", "raft_term")
 
@@ -36,10 +36,6 @@ def read(path):
     return steps
 
 
-def _class_of(message):
-    return symbol_database.Default().GetPrototype(message)
-
-
 def _answer_text(answer):
     """One line, without what differs from node to node."""
     if answer.HasField("header"):
@@ -53,10 +49,10 @@ def stream(client, step, timeout=60, **metadata):
     method, _, fields = step.partition(" ")
     method = _PACKAGES.get(method.partition("/")[0], "etcdserverpb") + "." + method
     known = descriptor_pool.Default().FindMethodByName(method.replace("/", "."))
-    request = text_format.Parse(fields, _class_of(known.input_type)())
+    request = text_format.Parse(fields, message_factory.GetMessageClass(known.input_type)())
     call = client.channel.stream_stream(
         "/" + method, request_serializer=lambda message: message.SerializeToString(),
-        response_deserializer=_class_of(known.output_type).FromString)
+        response_deserializer=message_factory.GetMessageClass(known.output_type).FromString)
     for wait in (False, True):
         try:
             yield from call(iter([request]), metadata=list(metadata.items()), timeout=timeout, wait_for_ready=wait)
