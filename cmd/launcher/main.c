@@ -58,8 +58,7 @@ int main(int argc, char **argv) {
     if (!words)
         fail(program);
     memcpy(words, start, sizeof start);
-    bool has_flag = argc > 1 && strcmp(argv[1], LAUNCHED_FLAG) == 0;
-    if (LAUNCHED_FLAG[0] != '\0' && !has_flag)
+    if (LAUNCHED_FLAG[0] != '\0' && (argc < 2 || strcmp(argv[1], LAUNCHED_FLAG) != 0))
         words[count++] = LAUNCHED_FLAG;
     for (int i = 1; i < argc; i++)
         words[count++] = argv[i];

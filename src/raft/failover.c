@@ -1,7 +1,7 @@
 /* When the followers of a failed leader campaign. Random timeouts (thesis 3.4) take up to two
  * election timeouts, and as long again after a split vote. So the first attempts are ranked. The
- * successor that the leader has named is first, at the moment at which it may vote. The other voters
- * then take turns in the order of their identities.
+ * successor that the leader has named is first, at the moment at which it may vote. The other
+ * voters then take turns in the order of their identities.
  *
  *     the leader                       the turns begin
  *     is not heard                     an election timeout after its last message
@@ -68,9 +68,9 @@ void raft__turn_yield(struct raft *r, raft_id candidate) {
         r->election_deadline_ms = until_ms;
 }
 
-/* A candidate whose log is behind may not win, so this node does not wait out that candidate's turn.
- * Nor does it wait for a random timeout, if its own turn came before the others could vote. That
- * does not hold for the former leader, nor once an election has begun. */
+/* A candidate whose log is behind may not win, so this node does not wait out that candidate's
+ * turn. Nor does it wait for a random timeout, if its own turn came before the others could vote.
+ * That does not hold for the former leader, nor once an election has begun. */
 void raft__turn_claim(struct raft *r, raft_id candidate) {
     if (r->hard.vote != r->self && r->hard.term == raft__log_last_term(&r->log))
         r->election_deadline_ms =

@@ -1,7 +1,7 @@
 /* Which voter should lead. A leader transfers its leadership (thesis 3.10) if it cannot write, or
  * writes far more slowly than others. It does so only where that helps: the fitter voters must make
- * a quorum without it. A leader whose state is damaged needs only one fit voter. Voters report their
- * fitness with each answer to a heartbeat. */
+ * a quorum without it. A leader whose state is damaged needs only one fit voter. Voters report
+ * their fitness with each answer to a heartbeat. */
 #include "raft/internal.h"
 
 /* A write that takes less than 1/SLOW_SHARE of an election timeout is fast enough. */

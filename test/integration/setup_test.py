@@ -127,7 +127,8 @@ def installs_the_python_modules_of_the_tests_until_they_change(story):
     requirements = checkout(story) / "test/requirements.txt"
     requirements.parent.mkdir()
     shutil.copy(ROOT / ".python-version", checkout(story))
-    for goal, text, installs in (("build", "a", False), ("quick", "a", True), ("test", "a", False), ("test", "b", True)):
+    steps = ("build", "a", False), ("quick", "a", True), ("test", "a", False), ("test", "b", True)
+    for goal, text, installs in steps:
         requirements.write_text(text)
         done, calls = run_on(story, "scripts/setup.sh", goal, **system)
         expect(done.returncode == 0 and ("pip install" in calls) == installs, done, calls)

@@ -1,7 +1,7 @@
 /* turns-sim FIRST_SEED LAST_SEED
  *
- * Each seed has a phase with changes, crashes, broken hosts and late requests, and then a quiet one.
- * The program also confirms that each planted bug fails some seed, and that the requests of a
+ * Each seed has a phase with changes, crashes, broken hosts and late requests, and then a quiet
+ * one. The program also confirms that each planted bug fails some seed, and that the requests of a
  * rollout grow linearly with the hosts. */
 #include "base/plant.h"
 #include "turns/world.h"

@@ -45,7 +45,8 @@ struct shared_folder {
     int64_t record_lease;
     int64_t key_leases[HOSTS_MAX]; /* 0: the host has no key */
     int64_t key_revisions[HOSTS_MAX];
-    /* The truth about each version. A version of the last folder may cure a bad one of the first. */
+    /* The truth about each version. A version of the last folder may cure a bad one of the
+     * first. */
     bool is_bad[VERSIONS_MAX];
     bool is_cure[VERSIONS_MAX];
     bool has_passed[VERSIONS_MAX];

@@ -8,7 +8,7 @@
  * existing key keeps its lease. A new key gets the lease L, in hexadecimal and optional, and a
  * deleted key is restored with its old one.
  *
- *     POST /edit/preview?key=F&revision=R&until=U             what would roll the folder F back to R
+ *     POST /edit/preview?key=F&revision=R&until=U             what would roll folder F back to R
  *     POST /edit/rollback?key=F&revision=R&until=U&digest=D   does that
  *
  * If U is 0, that is `cp F F -rev R -delete`. Otherwise, the changes after revision U stay. A

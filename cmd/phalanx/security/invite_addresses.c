@@ -68,8 +68,8 @@ static bool reaches(struct cli_caller *caller, struct cli_flags flags, const cha
 }
 
 /* A member's host reaches the leader at the leader's own address. Elsewhere a local address is a
- * tunnel or a port mapping, which the guest may need too. A cluster that runs on this host alone has
- * only local addresses, and keeps them. */
+ * tunnel or a port mapping, which the guest may need too. A cluster that runs on this host alone
+ * has only local addresses, and keeps them. */
 static enum cli_exit replace_local(struct list *list, struct cli_caller *caller,
                                    const struct cli_flags *flags) {
     static struct rpc_members members; /* large */

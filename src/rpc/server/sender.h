@@ -1,6 +1,6 @@
 /* The client's address, certificate name and message, for the origin of its writes. They are kept
- * with the call's caller, so the calls inside the server that share it have them too. Private to the
- * module. */
+ * with the call's caller, so the calls inside the server that share it have them too. Private to
+ * the module. */
 #ifndef PHALANX_RPC_SERVER_SENDER_H
 #define PHALANX_RPC_SERVER_SENDER_H
 

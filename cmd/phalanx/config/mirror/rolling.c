@@ -1,5 +1,5 @@
-/* mirror -rolling: a change waits for the host's turn. In that turn, both -check and -exec judge it,
- * and the cluster keeps the verdict in place of rejection.h. */
+/* mirror -rolling: a change waits for the host's turn. In that turn, both -check and -exec judge
+ * it, and the cluster keeps the verdict in place of rejection.h. */
 #include "phalanx/config/mirror/mirror.h"
 #include "phalanx/output/output.h"
 

@@ -1,4 +1,5 @@
-/* push: writes the files of a directory, or the variables of a .env file, as the keys of a folder. */
+/* push: writes the files of a directory, or the variables of a .env file, as the keys of a
+ * folder. */
 #include "phalanx/commands.h"
 #include "phalanx/config/push/deliver.h"
 #include "phalanx/config/push/env_file.h"

@@ -120,7 +120,8 @@ static bool take_reference(struct parser *p) {
     return put(p, value, strlen(value), len + strlen("${}"));
 }
 
-/* Compose replaces $name and $$, and godotenv $NAME, $1 and $(NAME. python-dotenv keeps them all. */
+/* Compose replaces $name and $$, and godotenv $NAME, $1 and $(NAME. python-dotenv keeps them
+ * all. */
 static bool take_dollar(struct parser *p) {
     const char *next = p->at + 1;
     if (*next == '{')
@@ -275,7 +276,7 @@ static const char *take_value(struct parser *p, const char *name) {
         if (p->dotenv->is_verbatim(name, rest))
             return rest;
     }
-    rewind(p->value);
+    CHECK(fseek(p->value, 0, SEEK_SET) == 0);
     if (!(is_one_of(*p->at, "\"'") ? take_quoted(p) : take_unquoted(p)))
         return NULL;
     CHECK(fflush(p->value) == 0);

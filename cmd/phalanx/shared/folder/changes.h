@@ -55,8 +55,8 @@ struct cli_changes {
 };
 
 /* Compares with the target at `revision`; 0: the newest. Fails as cli_caller_etcd() and as
- * cli_habit_judge(), and with CLI_EXIT_ERROR if `deletes` is set without `may_empty`, and the source
- * has nothing to write. */
+ * cli_habit_judge(), and with CLI_EXIT_ERROR if `deletes` is set without `may_empty`, and the
+ * source has nothing to write. */
 enum cli_exit cli_changes_find(struct cli_changes *changes, struct cli_caller *caller,
                                int64_t revision);
 

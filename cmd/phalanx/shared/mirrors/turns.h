@@ -64,7 +64,8 @@ void mirror_turns_finish(struct mirror_turns *turns, const struct cli_tail *fail
 /* Sets the state and output of a report on a changed folder, unless the step is TURN_DONE. */
 void mirror_turns_describe(const struct mirror_turns *turns, struct mirror_report *report);
 
-/* After an error that may last, such as a full disk: lets the claims and keys of this host expire. */
+/* After an error that may last, such as a full disk: lets the claims and keys of this host
+ * expire. */
 void mirror_turns_abandon(struct mirror_turns *turns);
 
 /* What ends a wait: an event in one of the spans, whose number is returned, or the time. */

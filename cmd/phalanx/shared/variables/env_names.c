@@ -4,8 +4,8 @@
 #include <fnmatch.h>
 #include <string.h>
 
-/* Patterns for fnmatch(), in which | separates alternatives. The list prevents accidents, and is not
- * extended: whoever writes a program's variables controls it. */
+/* Patterns for fnmatch(), in which | separates alternatives. The list prevents accidents, and is
+ * not extended: whoever writes a program's variables controls it. */
 static const char *const controlling[] = {
     /* The loader and the C library */
     "LD_!(SDK_KEY|MOBILE_KEY|CLIENT_*|API_*|ACCESS_TOKEN|PROJ*|ENV*)", /* LaunchDarkly's pass */
