@@ -56,14 +56,19 @@ write_papers() {
         " -- $maintainer  $(date -R -r CHANGELOG.md)" | gzip -9n >"$doc/changelog.gz"
 }
 
-# The packages of the libraries that the programs are linked with.
+# The packages of the libraries that the programs are linked with. Debian's libstdc++ counts, also where
+# the loader finds that of another compiler first.
 depends() {
+    local libraries
+    libraries=/usr/lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)
     mkdir -p "$work/debian"
     : >"$work/debian/control"
-    (cd "$work" && dpkg-shlibdeps -O root/usr/bin/phalanx{,-server}) | sed -n 's/^shlibs:Depends=//p'
+    (cd "$work" && dpkg-shlibdeps -O -l"$libraries" root/usr/bin/phalanx{,-server}) | sed -n 's/^shlibs:Depends=//p'
 }
 
 write_control() {
+    local relations="Recommends: ca-certificates"
+    [ -n "$tree" ] || relations="Depends: $(depends)"
     mkdir "$root/DEBIAN"
     cat >"$root/DEBIAN/control" <<END
 Package: phalanx
@@ -71,7 +76,7 @@ Version: $version
 Architecture: $architecture
 Maintainer: $maintainer
 Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)
-$(if [ -n "$tree" ]; then echo "Recommends: ca-certificates"; else echo "Depends: $(depends)"; fi)
+$relations
 Section: database
 Priority: optional
 Description: replicated key-value store on Raft
