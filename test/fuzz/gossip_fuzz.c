@@ -4,6 +4,16 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* An update may have a reserved u32, which is written as zeros. */
+static void check_same_update(const uint8_t *again, const uint8_t *data, size_t len) {
+    size_t at = 0;
+    while (at < len && again[at] == data[at])
+        at++;
+    for (size_t end = least(len, at + sizeof(uint32_t)); at < end && again[at] == 0;)
+        at++;
+    CHECK(memcmp(again + at, data + at, len - at) == 0);
+}
+
 static void try_format(const uint8_t *data, size_t size) {
     uint8_t again[GOSSIP_PACKET_BYTES_MAX];
     struct wire_reader r = wire_reader_of(bytes_of(data, size));
@@ -13,9 +23,11 @@ static void try_format(const uint8_t *data, size_t size) {
     if (size > sizeof again || gossip__head_decode(&r, &head) != STATUS_OK)
         return;
     gossip__head_encode(&w, &head);
-    while (gossip__update_decode(&r, head.from, &update) == DECODED)
-        CHECK(gossip__update_encode(&w, &update));
     CHECK(w.len <= size && memcmp(again, data, w.len) == 0);
+    for (size_t at = w.len; gossip__update_decode(&r, head.from, &update) == DECODED; at = w.len) {
+        CHECK(gossip__update_encode(&w, &update) && w.len <= size);
+        check_same_update(again + at, data + at, w.len - at);
+    }
 }
 
 static size_t take(struct gossip *g) {
