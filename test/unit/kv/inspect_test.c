@@ -368,7 +368,7 @@ static void a_quiet_folder_costs_no_more_in_a_longer_history(void **state) {
 /* An import writes many versions in each revision. */
 static void put_in_batches(struct applier *r, int revisions) {
     enum { BATCH = 100 };
-    char keys[BATCH][16];
+    char keys[BATCH][32];
     struct kv_op puts[BATCH];
     for (int i = 0; i < BATCH; i++) {
         (void)snprintf(keys[i], sizeof keys[i], "other/%d", i);
