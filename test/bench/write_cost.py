@@ -33,8 +33,8 @@ def import_keys(server):
 
 def instructions(story, program, work):
     counts, wrapper = story.directory / "counts", story.directory / "counted-server"
-    wrapper.write_text(f'#!/bin/sh\nexec valgrind -q --tool=cachegrind --cache-sim=no --cachegrind-out-file="{counts}" '
-                       f'"{program}" "$@"\n')
+    wrapper.write_text('#!/bin/sh\nexec valgrind -q --tool=cachegrind --cache-sim=no --trace-children=yes '
+                       f'--cachegrind-out-file="{counts}" "{program}" "$@"\n')
     wrapper.chmod(0o755)
     server = story.server(PATH=os.environ["PATH"])
     server.program = wrapper
