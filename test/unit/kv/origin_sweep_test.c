@@ -105,7 +105,7 @@ static size_t origin_bytes(struct applier *r) {
 static void a_quiet_key_keeps_its_origin_in_a_few_bytes_until_it_is_deleted(void **state) {
     enum { KEYS = 100 };
     struct applier *r = *state;
-    char keys[KEYS][8];
+    char keys[KEYS][16];
     int64_t revisions[KEYS];
     for (int i = 0; i < KEYS; i++) {
         (void)snprintf(keys[i], sizeof keys[i], "%d", i);
