@@ -36,7 +36,7 @@ def instructions(story, program, work):
     wrapper.write_text('#!/bin/sh\nexec valgrind -q --tool=cachegrind --cache-sim=no --trace-children=yes '
                        f'--cachegrind-out-file="{counts}" "{program}" "$@"\n')
     wrapper.chmod(0o755)
-    server = story.server(PATH=os.environ["PATH"])
+    server = story.server(PATH=os.environ["PATH"], BUSY_POLL="off")  # polling would count as instructions
     server.program = wrapper
     work(server.start())
     compact_all(server.client())
