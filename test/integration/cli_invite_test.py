@@ -97,6 +97,18 @@ def a_second_run_renews_but_hands_out_no_more_than_it_names(story):
 
 
 @test
+def reading_and_writing_the_same_folder_are_different_permissions(story):
+    """The users have no folder of reports, which would tell the two apart by itself."""
+    team = Team(story)
+    for name, kind in ("reader", "read"), ("writer", "readwrite"):
+        for step in (f"user add {name}:secret", f"role add {name}", f"role grant {name} {kind} a/ -prefix",
+                     f"user grant {name} {name}"):
+            team.root.ok(*step.split())
+    team.root.fails(PRECONDITION, "invite", "writer", "-read", "a/")
+    team.invite("reader", "-read", "a/").fails(ERROR, "put", "a/k", "1", says=["permission"])
+
+
+@test
 def a_name_that_is_given_twice_gets_the_wider_of_its_permissions(story):
     team = Team(story)
     team.invite("ann", "-read", "a", "-read", "a").fails(ERROR, "put", "a/k", "v", says=["permission"])
