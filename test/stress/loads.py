@@ -111,12 +111,8 @@ def _paths(descriptor, depth):
             yield from ((field, *rest) for rest in _paths(field.message_type, depth - 1))
 
 
-def _is_list(field):
-    return field.is_repeated
-
-
 def _is_text(field):
-    return field.cpp_type == field.CPPTYPE_STRING and not _is_list(field) and not _is_address(field)
+    return field.cpp_type == field.CPPTYPE_STRING and not field.is_repeated and not _is_address(field)
 
 
 def sample(method):
@@ -137,7 +133,7 @@ def _holder(message, path):
     """The inner message that has the last field of the path."""
     for field in path[:-1]:
         inner = getattr(message, field.name)
-        message = (inner[0] if inner else inner.add()) if _is_list(field) else inner
+        message = (inner[0] if inner else inner.add()) if field.is_repeated else inner
     return message
 
 
@@ -165,7 +161,7 @@ def _with_long_list(method, path, size, transport):
     element = b"0" if is_number else b"{}" if field.message_type else b'""'
     text = b",".join([element] * (size // (len(element) + 1)))
     for outer in reversed(path):
-        text = b'{"%s":%s}' % (outer.name.encode(), b"[%s]" % text if _is_list(outer) else text)
+        text = b'{"%s":%s}' % (outer.name.encode(), b"[%s]" % text if outer.is_repeated else text)
     return [text]
 
 
@@ -217,6 +213,6 @@ def loads(method, transport, count, total_bytes):
         for size, (suffix, way) in itertools.product((SMALL, LARGE) if _is_text(field) else (), ways.items()):
             yield Load(f"{name} of {size // KIB} KiB{suffix}",
                        partial(_with_long_text, method, path, size, transport, total_bytes // size), **way)
-        is_repeatable = _is_list(field) or (field.message_type and field.containing_oneof and transport != "http")
+        is_repeatable = field.is_repeated or (field.message_type and field.containing_oneof and transport != "http")
         for size in (SMALL, 100 * KIB, 500 * KIB, LARGE, LARGEST) if is_repeatable else ():
             yield Load(f"{name} repeated to {size // KIB} KiB", partial(_with_long_list, method, path, size, transport))
