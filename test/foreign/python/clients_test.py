@@ -13,7 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integratio
 
 from support import Skip, expect, main, network, test  # noqa: E402
 
-CLIENTS = pathlib.Path(os.environ.get("PHALANX_PYTHON_CLIENTS", "build/python")).resolve()
+CLIENTS = pathlib.Path(os.environ.get("PHALANX_PYTHON_CLIENTS", "build/python-clients")).resolve()
 
 # The first is where clients look for etcd.
 PORTS = (2379, 2479, 2579)

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # The own tests of etcd's clients for Python, on three Phalanx nodes: fetches the clients and the sources
-# that hold their tests from PyPI into build/python, and runs clients_test.py.
+# that hold their tests from PyPI into build/python-clients, and runs clients_test.py.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$here/../../.."
-export PHALANX_PYTHON_CLIENTS=$PWD/build/python
+export PHALANX_PYTHON_CLIENTS=$PWD/build/python-clients
 
 # fetch CLIENT VERSION; its pins include what its tests need
 fetch() {
