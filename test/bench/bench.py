@@ -93,8 +93,7 @@ def main():
     try:
         if "etcd" in parts:
             beside_etcd.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
-                                seconds=number("BENCH_SECONDS", 3.0), keys=keys,
-                                failovers=number("BENCH_FAILOVERS", 20))
+                                seconds=number("BENCH_SECONDS", 3.0), keys=keys)
         if "go-client" in parts:
             go_client.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
                               seconds=number("BENCH_SECONDS", 3.0))

@@ -1,4 +1,4 @@
-"""Latency, memory, starts and failover: three nodes of ours beside three of etcd's, by turns, in one table.
+"""Latency, memory and starts: three nodes of ours beside three of etcd's, by turns, in one table.
 
 Both are asked through etcd's API, by the same client."""
 
@@ -9,7 +9,6 @@ import time
 from statistics import median
 
 import clusters
-import failover
 from cluster_use import (BOOTSTRAP, MEMORY, RESTART, RESTARTS, WRITTEN, Use, bootstrapped, fill,
                          measure_restarts, written_by)
 from points import ETCD, OURS
@@ -24,8 +23,7 @@ GET_RATE = 8000  # per second: etcd reaches it
 
 PACED_GETS = f"get latency at {GET_RATE:,} gets/s with random arrivals, p99 (ms)"
 WATCH = f"watch latency, {WATCHERS:,} watchers of separate keys, 1,000 puts/s, p99 (ms)"
-FAILOVER = "failover time after `kill -9` of the leader (ms)"
-NAMES = (PACED_GETS, MEMORY, WRITTEN, WATCH, BOOTSTRAP, RESTART, FAILOVER)
+NAMES = (PACED_GETS, MEMORY, WRITTEN, WATCH, BOOTSTRAP, RESTART)
 
 
 class Comparison:
@@ -48,13 +46,11 @@ class Comparison:
         rest(cluster)  # straight after puts, etcd's gets are slow
         self.use.add(kind, PACED_GETS, self.load(leader, "get", 1000, rate=GET_RATE)["p99_us"] / 1e3)
 
-    def take_rest(self, cluster, failovers):
+    def take_rest(self, cluster):
         """What takes too long for every round."""
         line = self.programs.watchers(leader_of(cluster), "each", WATCHERS, WATCHED_PUTS)
         self.use.add(cluster.kind, WATCH, line["p99_ms"])
-        measure_restarts(self.programs, self.use, cluster, min(RESTARTS, failovers))
-        for _ in range(failovers if failover.import_grpc() else 0):
-            self.use.add(cluster.kind, FAILOVER, 1000 * failover.one_gap(cluster))
+        measure_restarts(self.programs, self.use, cluster, RESTARTS)
 
 
 # ---- History ------------------------------------------------------------------------------------
@@ -126,7 +122,7 @@ def publish(use):
     table.publish()
 
 
-def measure(programs, results, rounds, seconds, keys, failovers):
+def measure(programs, results, rounds, seconds, keys):
     comparison = Comparison(programs, results, seconds, keys)
     say("first puts of blank nodes")
     take_blank_starts(comparison)
@@ -137,6 +133,5 @@ def measure(programs, results, rounds, seconds, keys, failovers):
             fill(programs, comparison.use, cluster)
             comparison.take_written(cluster)
         by_turns(both, rounds, "paced gets", comparison.take_round)
-        by_turns(both, 1, "watchers, restarts and failovers",
-                 lambda cluster: comparison.take_rest(cluster, failovers))
+        by_turns(both, 1, "watchers and restarts", comparison.take_rest)
     publish(comparison.use)

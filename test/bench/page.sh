@@ -10,7 +10,7 @@ PATH=$(test/foreign/tools.sh etcd):$PATH
 export BENCH_PAGE=${BENCH_PAGE:-$PWD/docs/internals/benchmarks.md}
 export BENCH_PROGRAMS=${BENCH_PROGRAMS:-build/dist/root/bin}
 export BENCH_ROUNDS=${BENCH_ROUNDS:-3} BENCH_SECONDS=${BENCH_SECONDS:-1} BENCH_KEYS=${BENCH_KEYS:-50000}
-export BENCH_VERSIONS=${BENCH_VERSIONS:-150000} BENCH_FAILOVERS=${BENCH_FAILOVERS:-3}
+export BENCH_VERSIONS=${BENCH_VERSIONS:-150000}
 failed=
 for part in ${BENCH_PARTS:-ratios etcd cores go-client across-members cli commands distant cities bulk pipeline kubernetes-table}; do
     BENCH_PARTS=$part test/bench/run.sh || failed+=" $part"

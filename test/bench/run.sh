@@ -11,7 +11,6 @@
 #                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
-#   BENCH_FAILOVERS=20               how often the leader is killed
 #
 # The parts:
 #
@@ -20,7 +19,7 @@
 #   polling      CPU time at 500 requests/s, with and without BUSY_POLL
 #   echo         some of those rows for a gRPC server that does nothing: BENCH_ECHO, or this build's. Only
 #                when asked for
-#   etcd         three nodes beside three of etcd: latency, memory, starts and failover
+#   etcd         three nodes beside three of etcd: latency, memory and starts
 #   go-client    the workloads of etcd's performance page, with etcd's Go client; needs Go
 #   across-members   put to event at a follower, and lock handovers, in paired rounds beside etcd; needs Go
 #   cli          one `phalanx get` beside one `etcdctl get`, as whole processes
