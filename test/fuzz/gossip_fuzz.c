@@ -4,14 +4,14 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* An update may have a reserved u32, which is written as zeros. */
-static void check_same_update(const uint8_t *again, const uint8_t *data, size_t len) {
-    size_t at = 0;
-    while (at < len && again[at] == data[at])
-        at++;
-    for (size_t end = least(len, at + sizeof(uint32_t)); at < end && again[at] == 0;)
-        at++;
-    CHECK(memcmp(again + at, data + at, len - at) == 0);
+/* In UPDATE_ALIVE, a reserved field follows the kind, ID, incarnation, address and cluster ID. */
+enum { RESERVED_AT = 1 + 8 + 8 + 18 + 8, RESERVED_BYTES = 4 };
+
+static void check_same_update(const struct gossip_update *update, uint8_t *again,
+                              const uint8_t *data, size_t len) {
+    if (update->kind == UPDATE_ALIVE)
+        memcpy(again + RESERVED_AT, data + RESERVED_AT, RESERVED_BYTES);
+    CHECK(memcmp(again, data, len) == 0);
 }
 
 static void try_format(const uint8_t *data, size_t size) {
@@ -26,7 +26,7 @@ static void try_format(const uint8_t *data, size_t size) {
     CHECK(w.len <= size && memcmp(again, data, w.len) == 0);
     for (size_t at = w.len; gossip__update_decode(&r, head.from, &update) == DECODED; at = w.len) {
         CHECK(gossip__update_encode(&w, &update) && w.len <= size);
-        check_same_update(again + at, data + at, w.len - at);
+        check_same_update(&update, again + at, data + at, w.len - at);
     }
 }
 
