@@ -1,5 +1,6 @@
 """Stopping in order, and starts that are refused."""
 
+import contextlib
 import http.client
 import os
 import re
@@ -7,8 +8,9 @@ import signal
 import socket
 import time
 
-from support import expect, main, test
+from support import expect, http2, main, test
 from support.client import CallFailed
+from support.proto import kv
 from support.story import is_soon, patient, wait_until
 from support.threads import Threads
 
@@ -54,6 +56,31 @@ def refuses_writes_with_the_mark_while_it_stops(story):
     load.stop()
     for failure in load.failures:
         expect(failure[1] or failure in UNSAID, load.failures)
+
+
+@test
+def does_not_reset_a_client_that_has_yet_to_read_its_response(story):
+    """gRPC's clients discard unread responses when a write fails. This one writes, and never confirms the GOAWAY."""
+    server = story.server().start()
+    host, port = server.address.split(":")
+    with socket.create_connection((host, int(port)), patient(60)) as connection:
+        connection.sendall(http2.HELLO + http2.frame(http2.HEADERS, http2.END_HEADERS, 1, http2.request_headers()) +
+                           http2.frame(http2.DATA, http2.END_STREAM, 1, http2.message(kv.PutRequest(key=b"key"))))
+        wait_until(lambda: server.get("key").found, 20, "the put")
+        began = time.monotonic()
+        update = http2.frame(http2.WINDOW_UPDATE, payload=(1).to_bytes(4, "big"))
+        connection.sendall(update)
+        server.send_signal(signal.SIGTERM)
+
+        def is_reset():
+            with contextlib.suppress(ConnectionError):
+                connection.sendall(update)
+                return False
+            return True
+        wait_until(is_reset, 20, "that the server stops waiting")
+        took = time.monotonic() - began
+    expect(took > 0.9, "the connection was reset after", took, "s")
+    expect(server.exit_status() == 0, server.log())
 
 
 @test

@@ -25,6 +25,9 @@
 /* How long a stop waits for answers to leave. */
 #define SEND_MS_MAX 2000
 
+/* A client that has been silent for so long awaits no response that dismiss.c has held back. */
+#define SILENT_MS (2 * RPC__HOLD_MS_MAX)
+
 /* ---- Start --------------------------------------------------------------------------------- */
 
 static void for_each_shard(struct rpc_server *server, void (*visit)(struct rpc__shard *shard)) {
@@ -114,15 +117,28 @@ void rpc_server_drain(struct rpc_server *server) {
     rpc__dismiss_streams(server);
 }
 
-/* Waits for pending responses to be sent. A client that does not read its response delays the
- * shutdown by at most SEND_MS_MAX. */
+/* gRPC closes a connection once its client has confirmed the GOAWAY. If it is cut earlier, that
+ * confirmation resets it, and the client can lose a response that it has not read yet. */
+static bool awaits_confirmation(const struct rpc_server *server) {
+    bool has_sent_goaway = server->held_at_ms != 0;
+    for (size_t i = 0; has_sent_goaway && i < server->port_count; i++)
+        if (rpc__connections_are_active(&server->ports[i], SILENT_MS))
+            return true;
+    return false;
+}
+
+static bool is_sending(const struct rpc_server *server) {
+    return atomic_load(&server->in_flight) > 0 || atomic_load(&server->streams) > 0 ||
+           awaits_confirmation(server);
+}
+
+/* Waits for pending responses to reach their clients. A client that does not read its response
+ * delays the shutdown by at most SEND_MS_MAX. */
 static void wait_until_sent(struct rpc_server *server) {
-    for (int waited_ms = 0; waited_ms < SEND_MS_MAX; waited_ms++) {
-        if (atomic_load(&server->in_flight) == 0 && atomic_load(&server->streams) == 0)
-            return;
+    uint64_t until_ms = clock_ms() + SEND_MS_MAX;
+    while (is_sending(server) && clock_ms() < until_ms)
         gpr_sleep_until(
             gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC), gpr_time_from_millis(1, GPR_TIMESPAN)));
-    }
 }
 
 static void wait_until_released(struct rpc_server *server) {

@@ -535,6 +535,19 @@ bool rpc__connection_enter(const void *owner, int fd) {
     return true;
 }
 
+bool rpc__connections_are_active(const void *owner, uint64_t within_ms) {
+    size_t end = atomic_load(&connections_end);
+    for (size_t i = 0; i < end; i++) {
+        const struct rpc__socket socket = {(int)i, atomic_load(&connections[i].cookie)};
+        if (atomic_load(&connections[i].owner) != owner || !rpc__connection_is_open(socket))
+            continue;
+        struct tcp_info info = info_of(socket.fd);
+        if (info.tcpi_bytes_received > 0 && info.tcpi_last_data_recv < within_ms)
+            return true;
+    }
+    return false;
+}
+
 void rpc__connections_cut(const void *owner) {
     size_t end = atomic_load(&connections_end);
     for (size_t i = 0; i < end; i++) {

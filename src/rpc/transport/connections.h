@@ -33,6 +33,8 @@ int rpc__connection_of_peer(const char *peer);
 /* Visits each socket, accepted or dialed, with the same remote address as a call. gRPC may close
  * the descriptor meanwhile, so `visit` must be harmless to any other file. */
 void rpc__connections_visit(grpc_call *call, void (*visit)(void *context, int fd), void *context);
+/* Whether an open TCP connection of `owner` has received data within the last `within_ms`. */
+bool rpc__connections_are_active(const void *owner, uint64_t within_ms);
 /* Shuts down all connections of `owner`, as if the process had exited. Readers close them. */
 void rpc__connections_cut(const void *owner);
 void rpc__connections_refused(void); /* counts a refusal for lack of descriptors */

@@ -69,6 +69,30 @@ static void a_hello_names_a_connection_only_if_no_other_has_sent_it(void **state
     assert_false(rpc__connection_of_hello(hello, &found));
 }
 
+static void only_an_open_connection_with_recent_data_is_active(void **state) {
+    (void)state;
+    enum { HOUR_MS = 3600 * 1000 };
+    struct sockaddr_in server;
+    struct sockaddr_in client;
+    char byte = 0;
+    int listener = bound_to("127.0.0.1", &server, 0);
+    assert_int_equal(listen(listener, 1), 0);
+    int fd = bound_to("127.0.0.1", &client, 0);
+    assert_int_equal(connect(fd, (struct sockaddr *)&server, sizeof server), 0);
+    int accepted = accept(listener, NULL, NULL);
+    assert_true(rpc__connection_enter(&byte, accepted));
+    assert_false(rpc__connections_are_active(&byte, HOUR_MS));
+
+    assert_int_equal(send(fd, &byte, 1, 0), 1);
+    assert_int_equal(recv(accepted, &byte, 1, 0), 1);
+    assert_true(rpc__connections_are_active(&byte, HOUR_MS));
+    assert_false(rpc__connections_are_active(&byte, 0));
+    assert_false(rpc__connections_are_active(&client, HOUR_MS));
+
+    close(accepted);
+    assert_false(rpc__connections_are_active(&byte, HOUR_MS));
+}
+
 static char unread[3000];
 
 static int given_a_connection_with_unread_data(void) {
@@ -147,6 +171,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hosts_that_use_the_same_port_are_different_clients),
         cmocka_unit_test(a_hello_names_a_connection_only_if_no_other_has_sent_it),
+        cmocka_unit_test(only_an_open_connection_with_recent_data_is_active),
         cmocka_unit_test(traffic_counts_when_it_is_read_and_not_when_it_arrives),
         cmocka_unit_test(discarded_data_does_not_hide_the_next_debtor),
         cmocka_unit_test(a_surge_counts_recent_traffic_up_to_a_limit_for_each_connection),
