@@ -130,9 +130,7 @@ def more_changes_appear_in_place_and_only_a_small_folder_shows_its_values(story)
 
     def click_and_see(text, expected):
         tab.see("#revisions button", text)
-        tab.evaluate(f"{visible('#revisions button')}.find((one) => one.textContent === {text!r})"
-                     ".scrollIntoView({ block: 'end' })")
-        top = tab.evaluate("scrollY")
+        top = tab.scroll_to(f"{visible('#revisions button')}.find((one) => one.textContent === {text!r})")
         tab.click(text)
         tab.wait(f"JSON.stringify({visible('#revisions .change a')}.map((link) => link.textContent)) ==="
                  f" JSON.stringify({json.dumps(expected)})", f"the changes after {text}")

@@ -44,6 +44,11 @@ class DataTab(Firefox if os.environ.get("PHALANX_BROWSER") == "firefox" else Bro
                   " (node?.closest('a') ?? node)?.focus(); node?.click(); return Boolean(node); })()",
                   f"{selector} with the text {text!r}")
 
+    def scroll_to(self, node):
+        """Returns the position once it is drawn, because Firefox corrects it by a pixel until then."""
+        return self.evaluate(f"new Promise((done) => {{ {node}.scrollIntoView({{ block: 'end' }});"
+                             " requestAnimationFrame(() => requestAnimationFrame(() => done(scrollY))); })")
+
     def key(self, *names, control=False):
         for name in names:
             self.press(name, name, KEY_CODES[name], control)

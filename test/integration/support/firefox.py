@@ -92,12 +92,12 @@ class Firefox(Browser):
                    {"context": self._session, "viewport": {"width": width, "height": height}})
 
     def block(self, *patterns):
-        """Each pattern is */PATH."""
+        """Each pattern is */PATH or */PATH*, and matches any query."""
         if self._intercept:
             self._call("network.removeIntercept", {"intercept": self._intercept})
             self._intercept = None
         if patterns:
-            paths = [self.evaluate("location.pathname") + pattern.removeprefix("*/") for pattern in patterns]
+            paths = [self.evaluate("location.pathname") + pattern.strip("*/") for pattern in patterns]
             self._call("session.subscribe", {"events": ["network.beforeRequestSent"]})
             self._intercept = self._call("network.addIntercept", {
                 "phases": ["beforeRequestSent"],
