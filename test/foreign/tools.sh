@@ -56,14 +56,18 @@ go_directory() {
     fi
 }
 
+# It uses the Go of etcd's own release, because Go decides which certificates etcd accepts.
 etcd_from_modules() { # folder version
-    local go module
+    local go module source toolchain
     go=$(go_directory)/go
     mkdir -p "$1/bin"
     "$go" -C "$1" mod init tools
+    "$go" -C "$1" mod edit -go=1.21 # `get` raises it to what etcd needs
     "$go" -C "$1" get go.etcd.io/etcd/{server,etcdctl,etcdutl}/v3@"v$2"
+    source=$("$go" -C "$1" list -m -f '{{.GoMod}}' go.etcd.io/etcd/server/v3)
+    toolchain=$(sed -n 's/^toolchain //p' "$source")
     for module in server etcdctl etcdutl; do
-        "$go" -C "$1" build -mod=mod -o "bin/${module/server/etcd}" "go.etcd.io/etcd/$module/v3"
+        GOTOOLCHAIN=$toolchain "$go" -C "$1" build -mod=mod -o "bin/${module/server/etcd}" "go.etcd.io/etcd/$module/v3"
     done
 }
 
