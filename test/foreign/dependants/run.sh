@@ -7,12 +7,16 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 
+# These two pin libraries that have no build for a later Python: grpcio 1.60 and pydantic 2.13.
+declare -A python_of=([milvus]=3.12 [dynamo]=3.14)
+
 from_pypi() { # name
-    local folder=build/dependants/$1 pins=test/foreign/pins/$1.txt etcd
+    local folder=build/dependants/$1 pins=test/foreign/pins/$1.txt etcd python=python3
     scripts/setup.sh proxies
     if ! cmp -s "$pins" "$folder/installed"; then
         echo "dependants: fetching $1 from PyPI"
-        python3 -m venv --clear "$folder"
+        [ -z "${python_of[$1]:-}" ] || python=$(test/foreign/tools.sh conda "python=${python_of[$1]}")/python3
+        "$python" -m venv --clear "$folder"
         "$folder/bin/pip" install --quiet --disable-pip-version-check --requirement "$pins"
         cp "$pins" "$folder/installed"
     fi
