@@ -173,7 +173,7 @@ RELEASE_BASE = $(if $(filter archive test-all dist% release%,$(GOALS)),--build-a
 
 in-container: ## run GOALS= in the pinned Debian container of the workflows; needs Docker
 	docker build --tag phalanx-ci $(RELEASE_BASE) $(DOCKER_BUILD_OPTIONS) --file .ci/Dockerfile scripts
-	docker run --rm --init $(DOCKER_OPTIONS) --env CI --env IO_PATHS --volume /tmp --volume "$(CURDIR):/src" \
+	docker run --rm --init $(DOCKER_OPTIONS) --env CI --env IO_PATHS --env TESTS --volume /tmp --volume "$(CURDIR):/src" \
 	  phalanx-ci make $(GOALS)
 
 ##@ Sanitizers, fuzzers and simulations
@@ -195,9 +195,9 @@ tsan: setup ## build and test with ThreadSanitizer
 	scripts/setup.sh suite
 	cmake --workflow --preset tsan
 
-threads: release-programs ## run the integration and stress tests, then the memory cases, with four gRPC threads
+threads: release-programs ## run the integration and stress tests, then the memory cases, with four gRPC threads; TESTS= selects among the first
 	scripts/setup.sh suite
-	GRPC_THREADS=4 scripts/test.sh -L 'integration|stress'
+	GRPC_THREADS=4 scripts/test.sh -L 'integration|stress' -R "$${TESTS:-.}"
 	GRPC_THREADS=4 test/schedule/memory.sh
 	GRPC_THREADS=4 $(ON_RELEASE) test/schedule/memory.sh small_node
 
