@@ -18,6 +18,7 @@ import pathlib
 import random
 import re
 import shlex
+import shutil
 import signal
 import socket
 import subprocess
@@ -103,7 +104,9 @@ class Session:
         self.tens = {ten: Tens() for ten in TENS}
         for tens in self.tens.values():
             story.at_end(tens.end)
-        folders = [os.path.dirname(program) for program in self.programs.values() if program]
+        # A folder such as /usr/bin would also replace the other programs.
+        folders = [os.path.dirname(program) for program in self.programs.values()
+                   if program and shutil.which(os.path.basename(program)) != str(program)]
         self.environment = {
             "HOME": str(self.directory), "LC_ALL": "C.UTF-8",
             "BCRYPT_COST": "4",  # passwords are hashed at a low priority, and the commands have default timeouts
