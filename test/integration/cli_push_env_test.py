@@ -111,6 +111,17 @@ def an_export_is_read_back_exactly(story):
 
 
 @test
+def an_export_of_a_key_that_is_also_a_folder_has_the_variables_of_env(story):
+    sh, _ = start(story)
+    for key, value in ("shop/app", "own"), ("shop/app/PORT", "1"), ("shop/app/app", "inner"):
+        sh.ok("put", key, value)
+    expect(sh.ok("env", "shop/app", "--", "printenv", "app", "PORT") == b"own\n1\n")
+    status, out, err = sh("export", "shop/app", "-o", "env")
+    expect((status, out) == (OK, b"app=own\nPORT=1\n") and b"shop/app/app" in err, out, err)
+    expect(sh.ok("export", "shop/app/", "-o", "env") == b"PORT=1\napp=inner\n")
+
+
+@test
 def an_export_says_what_no_file_can_hold(story):
     sh, _ = start(story)
     for key in "shop/A", "shop/eu/B", "shop/a-b":

@@ -6,6 +6,7 @@
 #include "phalanx/shared/folder/folder.h"
 #include "phalanx/shared/past/origin.h"
 #include "phalanx/shared/text.h"
+#include "phalanx/shared/variables/variables.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -21,10 +22,12 @@ struct export {
 /* The names and values are those that `phalanx env` gives a program. */
 static bool add_item(struct export *e, const struct cli_folder_item *item) {
     const struct bytes key = cli_place_key(&e->folder.place, item->name, &e->folder.arena);
-    const struct bytes name =
-        e->folder.place.is_key ? bytes_of_text(basename(e->folder.place.path)) : item->name;
+    const struct bytes name = cli_variable_name(&e->folder.place, item);
     const struct bytes value = cli_text_bare_line(item->value);
-    if (!cli_dotenv_is_name(name)) {
+    /* The key app comes first, and wins over app/app. */
+    const struct cli_folder_item *first = e->folder.items;
+    bool is_taken = item != first && bytes_equal(name, cli_variable_name(&e->folder.place, first));
+    if (is_taken || !cli_dotenv_is_name(name)) {
         e->left_out = e->left_out_count++ == 0 ? key : e->left_out;
         return true;
     }
