@@ -199,6 +199,23 @@ def a_target_that_unix_would_take_as_the_parent_is_refused(story):
 
 
 @test
+def the_first_push_of_a_service_does_not_replace_the_other_services(story):
+    keys = {"prod/db/URL": "1", "mixed/db/URL": "2", "mixed/REGION": "eu"}
+    sh = start(story, keys)
+    for file in "api/conf/a", "web/PORT":
+        (story.directory / file).parent.mkdir(parents=True)
+        (story.directory / file).write_text("1")
+    for name, target in ("api", "prod/"), ("api", "mixed/"), ("web", "mixed/"), ("web", "mixed"):
+        sh.fails(USAGE, "push", str(story.directory / name), target, "-delete", says=[f"{target.rstrip('/')}/{name}"])
+    expect(sh.keys() == keys)
+
+    story.say("a pipeline that renames its only subfolder, and one that deletes nothing")
+    sh.ok("push", str(story.directory / "api"), "prod", "-delete")
+    sh.ok("push", str(story.directory / "web"), "mixed/")
+    expect(set(sh.keys()) == {"prod/conf/a", "mixed/db/URL", "mixed/REGION", "mixed/PORT"})
+
+
+@test
 def promotions_and_rollbacks_are_not_mistaken_for_that(story):
     sh = start(story, {"staging/web/PORT": "1", "staging/staging/A": "2", "prod/web/PORT": "3", "prod/db/URL": "4"})
     then = revision(sh)

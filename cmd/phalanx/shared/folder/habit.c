@@ -66,7 +66,7 @@ void cli_habit_note(struct cli_habit *h, const struct cli_folder_item *item,
     h->target_has_subfolder |= stored && is_in_subfolder;
     bool is_top = name.len == 0 || memchr(name.data, '/', name.len) == NULL;
     h->source_has_top_keys |= item && is_top;
-    h->target_has_top_keys |= stored && is_top;
+    h->target_has_keys |= stored != NULL;
     h->target_has_folders |= stored && !is_top;
     h->has_common_name |= item && stored;
 }
@@ -76,11 +76,12 @@ void cli_habit_note(struct cli_habit *h, const struct cli_folder_item *item,
 static bool looks_like_parent(const struct cli_habit *h) {
     if (h->target_has_subfolder && !h->source_has_subfolder)
         return true;
-    if (h->has_common_name || !(h->target_has_top_keys || h->target_has_folders))
+    if (h->has_common_name || !h->target_has_keys)
         return false;
+    bool has_final_slash = key_name_is_folder(bytes_of_text(h->target_name));
     if (h->is_directory)
-        return h->deletes && h->source_has_top_keys && !h->target_has_top_keys;
-    return h->target_has_folders || key_name_is_folder(bytes_of_text(h->target_name));
+        return h->deletes && h->target_has_folders && (h->source_has_top_keys || has_final_slash);
+    return h->target_has_folders || has_final_slash;
 }
 
 enum cli_exit cli_habit_judge(const struct cli_habit *h) {

@@ -17,8 +17,8 @@ struct cli_habit {
 
     /* What cli_habit_note() has seen. */
     bool source_has_subfolder, target_has_subfolder;
-    bool source_has_top_keys, target_has_top_keys; /* outside any subfolder */
-    bool target_has_folders;
+    bool source_has_top_keys; /* outside any subfolder */
+    bool target_has_keys, target_has_folders;
     bool has_common_name;
 };
 
