@@ -322,5 +322,21 @@ def the_backup_is_mentioned_only_to_those_who_need_it(story):
     expect(status == OK and b"BACKUP_KEY" in err, err)
 
 
+@test
+def an_invited_user_who_finds_nothing_is_not_asked_for_the_backups_key(story):
+    team = Team(story, **Archive(story, BACKUP_KEY=BACKUP_KEY).settings)
+    ann = team.invite("ann", "-write", "app", "-with-history")
+    ann.ok("put", "app/k", "1")
+    ann.ok("delete", "app/k")
+    team.root.ok("put", "other", "1")
+    team.root.ok("backup", "now")
+    team.root.ok("compact", "now")
+    for words in ("history", "app/k"), ("undo", "app"):
+        _, out, err = ann(*words)
+        expect(b"BACKUP_KEY" not in out + err and b"is compacted, and no backup was read" in out + err, out, err)
+        status, _, err = team.root(*words)
+        expect(status == ERROR and b"BACKUP_KEY" in err, status, err)
+
+
 if __name__ == "__main__":
     main()
