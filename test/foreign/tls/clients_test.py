@@ -26,7 +26,10 @@ NODE = """
 const { Etcd3 } = require('etcd3');
 const [address, ...paths] = process.argv.slice(1);
 const [rootCertificate, certChain, privateKey] = paths.map((path) => require('fs').readFileSync(path));
-const client = new Etcd3({ hosts: `https://${address}`, credentials: { rootCertificate, certChain, privateKey } });
+const credentials = { rootCertificate, certChain, privateKey };
+// Node.js refuses an IP address as the name of a TLS server.
+const grpcOptions = address.startsWith('localhost') ? {} : { 'grpc.ssl_target_name_override': 'phalanx.internal' };
+const client = new Etcd3({ hosts: `https://${address}`, credentials, grpcOptions });
 client.get('k').string().then((value) => { console.log(value); client.close(); });
 """
 
