@@ -9,7 +9,8 @@ programs=$PWD/build/patroni
 
 if [ ! -x "$programs/bin/patroni" ]; then
     echo "patroni: fetching it from PyPI"
-    python3 -m venv "$programs"
+    # Patroni runs as the user postgres, who cannot read a Python in the caller's home.
+    /usr/bin/python3 -m venv "$programs"
     "$programs/bin/pip" install --quiet --disable-pip-version-check --requirement test/foreign/pins/patroni.txt
 fi
 PHALANX_PATRONI=$programs PYTHONDONTWRITEBYTECODE=1 python3 "$here/patroni_test.py" "$@"
