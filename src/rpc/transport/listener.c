@@ -57,7 +57,6 @@ struct rpc__listener {
     int stop;  /* an eventfd */
     int spare; /* a descriptor kept for what cannot be accepted otherwise */
     bool is_started;
-    bool is_blocked; /* a connection waits that can be neither accepted nor refused */
     rpc__listener_take *take;
     void *context;
     pthread_t thread;
@@ -331,8 +330,9 @@ static void refuse(struct rpc__listener *listener, int port, int error) {
     if (refused >= 0) {
         close(refused);
         rpc__connections_refused();
+    } else if (is_out_of_something(errno)) {
+        (void)poll(NULL, 0, RETRY_MS);
     }
-    listener->is_blocked = refused < 0 && is_out_of_something(errno);
     listener->spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
 }
 
@@ -367,8 +367,6 @@ static void *run(void *argument) {
         begin_handshakes(listener);
         if (!TAILQ_EMPTY(&listener->queue))
             wait_ms = HANDSHAKES_POLL_MS;
-        if (listener->is_blocked)
-            (void)poll(NULL, 0, RETRY_MS);
         int count = epoll_wait(listener->epoll, events, EVENTS_MAX, wait_ms);
         for (int i = 0; i < count; i++) {
             if (events[i].data.ptr == &listener->stop)

@@ -11,6 +11,8 @@
 
 #include <netinet/in.h>
 #include <poll.h>
+#include <stdatomic.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #define CLIENT "\2h2"
@@ -21,7 +23,15 @@ static struct {
     struct rpc__listener *listener;
     struct admission *admission;
     int taken[2]; /* a pipe of descriptors */
+    atomic_uint pause_count;
 } world;
+
+/* Replaces the C library's. The listener pauses by polling no descriptor. */
+int poll(struct pollfd *fds, nfds_t nfds, int timeout) {
+    atomic_fetch_add(&world.pause_count, nfds == 0);
+    const struct timespec wait = {timeout / 1000, timeout % 1000 * 1000000L};
+    return ppoll(fds, nfds, timeout < 0 ? NULL : &wait, NULL);
+}
 
 static void take(void *context, enum rpc__protocol protocol, bool has_tls, int fd) {
     (void)context, (void)protocol, (void)has_tls;
@@ -45,15 +55,18 @@ static int tear_down(void **state) {
     return 0;
 }
 
-static int dial_with(struct hello hello) {
+static int dial_from(int fd, struct hello hello) {
     const struct sockaddr_in address = {.sin_family = AF_INET,
                                         .sin_port =
                                             htons((uint16_t)rpc__listener_port(world.listener)),
                                         .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(connect(fd, (const struct sockaddr *)&address, sizeof address), 0);
     assert_int_equal(write(fd, hello.data, hello.len), hello.len);
     return fd;
+}
+
+static int dial_with(struct hello hello) {
+    return dial_from(socket(AF_INET, SOCK_STREAM, 0), hello);
 }
 
 static int dial(const char *protocols) {
@@ -110,6 +123,23 @@ static void silent_clients_block_nobody(void **state) {
     expect_next(dial(CLIENT));
 }
 
+static void the_listener_pauses_only_while_descriptors_are_short(void **state) {
+    (void)state;
+    struct rlimit files;
+    int client = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, files.rlim_max}), 0);
+    dial_from(client, hello_with(PEER));
+    while (world.pause_count == 0)
+        usleep(1000);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+    expect_next(client);
+
+    unsigned pause_count = world.pause_count;
+    expect_next(dial(PEER));
+    assert_int_equal(world.pause_count, pause_count);
+}
+
 static size_t limit_at(struct rpc__socket unanswered, uint64_t cpu_ms_per_s) {
     struct rpc__handshakes handshakes = {0};
     while (rpc__handshakes_may_begin(&handshakes, 1000, cpu_ms_per_s))
@@ -133,6 +163,7 @@ int main(void) {
         TEST(clients_wait_for_a_handshake_in_progress_and_peers_do_not),
         TEST(a_client_that_has_gone_is_skipped),
         TEST(silent_clients_block_nobody),
+        TEST(the_listener_pauses_only_while_descriptors_are_short),
         TEST(the_limit_follows_the_cpu_time_that_the_process_gets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
