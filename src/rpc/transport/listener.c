@@ -229,6 +229,8 @@ static void unlist(struct rpc__listener *listener, struct newcomer *newcomer) {
 }
 
 static void turn_away(struct rpc__listener *listener, struct newcomer *newcomer) {
+    /* close() alone would leave the socket in epoll while another thread holds a duplicate. */
+    (void)epoll_ctl(listener->epoll, EPOLL_CTL_DEL, newcomer->fd, NULL);
     close(newcomer->fd); /* nobody has read from it */
     unlist(listener, newcomer);
     free(newcomer);

@@ -12,6 +12,7 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -140,6 +141,29 @@ static void the_listener_pauses_only_while_descriptors_are_short(void **state) {
     assert_int_equal(world.pause_count, pause_count);
 }
 
+/* Returns the server's end of the connection, once the listener has accepted it. */
+static struct rpc__socket expect_accepted(int client) {
+    struct sockaddr_in near = {0};
+    char peer[32];
+    assert_int_equal(getsockname(client, (struct sockaddr *)&near, &(socklen_t){sizeof near}), 0);
+    snprintf(peer, sizeof peer, "ipv4:127.0.0.1:%u", ntohs(near.sin_port));
+    expect_next(dial(PEER));
+    return rpc__connection_socket(rpc__connection_of_peer(peer));
+}
+
+/* The memory guard duplicates each connection's descriptor for a moment. */
+static void a_closed_connection_has_no_events_while_a_duplicate_is_open(void **state) {
+    (void)state;
+    int client = dial_with((struct hello){0});
+    const struct rpc__socket accepted = expect_accepted(client);
+    int duplicate = dup(accepted.fd);
+    assert_int_equal(shutdown(client, SHUT_WR), 0);
+    while (rpc__connection_is_open(accepted))
+        usleep(1000);
+    assert_int_equal(shutdown(duplicate, SHUT_RDWR), 0);
+    expect_next(dial(PEER));
+}
+
 static size_t limit_at(struct rpc__socket unanswered, uint64_t cpu_ms_per_s) {
     struct rpc__handshakes handshakes = {0};
     while (rpc__handshakes_may_begin(&handshakes, 1000, cpu_ms_per_s))
@@ -164,6 +188,7 @@ int main(void) {
         TEST(a_client_that_has_gone_is_skipped),
         TEST(silent_clients_block_nobody),
         TEST(the_listener_pauses_only_while_descriptors_are_short),
+        TEST(a_closed_connection_has_no_events_while_a_duplicate_is_open),
         TEST(the_limit_follows_the_cpu_time_that_the_process_gets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
