@@ -14,9 +14,6 @@
 #include <string.h>
 #include <unistd.h>
 
-/* How many election timeouts a stream goes on without a leader, if its client insists on one. */
-#define LEADERLESS_ELECTIONS 3
-
 /* A test fixture starts all containers of a cluster within this time. */
 #define STARTING_MS 30000
 
@@ -95,7 +92,7 @@ static enum status bind_rpc(struct server *s) {
         .auth = s->auth,
         .perimeter = follows_etcd(s->settings) ? NULL : s->perimeter,
         .starting_ms = s->settings->is_etcd ? STARTING_MS : 0,
-        .leaderless_ms = LEADERLESS_ELECTIONS * settings_election_ms(s->settings),
+        .election_ms = settings_election_ms(s->settings),
     };
     char addresses[LOG_VALUE_BYTES_MAX] = "";
     struct text_writer w = text_writer_of(addresses, sizeof addresses - 1);

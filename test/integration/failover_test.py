@@ -1,12 +1,15 @@
 """The leader dies, again and again, while clients write and read through all nodes."""
 
+import concurrent.futures
 import time
 
 from support import expect, main, test
 from support.cluster import STEADY
 from support.history import OK, Clients, History
+from support.scene import ask
 from support.server import with_fault
 from support.story import is_soon, wait_until
+from support.watch import EtcdWatch
 
 
 @test
@@ -43,6 +46,28 @@ def failover_s(cluster):
 def a_killed_leader_is_replaced_long_before_the_election_timeout(story):
     taken_s = failover_s(story.cluster(3, TICK_MS=100, ELECTION=300).start())
     expect(is_soon(taken_s, 2), taken_s)
+
+
+@test
+def clients_that_require_a_leader_wait_for_the_successor_of_a_killed_one(story):
+    """The killed leader's clients reconnect during the election. After a refusal, Kubernetes lists everything again."""
+    cluster = story.cluster(3, TICK_MS=100, ELECTION=300).start()
+    leader = cluster.wait_until_all_follow()
+    node, paused = cluster.others(leader)
+    paused.pause()
+    leader.kill()
+    node.wait_for_status(lambda status: not status.leader_id, 60, "that the leader is given up")
+    client = node.client()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        put = pool.submit(ask, client, 'KV/Put key:"a"', hasleader="true")
+        watch = EtcdWatch(client, hasleader="true")
+        story.at_end(watch.end)
+        watch.create("a", start_revision=1)
+        hasty = ask(client, 'KV/Range key:"a" serializable:true', timeout=1, hasleader="true")
+        paused.resume()
+    expect(hasty == "UNAVAILABLE etcdserver: no leader", hasty)
+    expect("header" in put.result(), put.result())
+    expect(watch.next().created and watch.next().events[0].kv.key == b"a")
 
 
 @test

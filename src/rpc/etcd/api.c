@@ -114,7 +114,7 @@ const struct rpc__api rpc__etcd_api = {
     .stopping = "etcdserver: server stopped",
     .delayed_timeout = RPC__ETCD_TIMED_OUT,
     .learner_refusal = learner_refusal,
-    .waits_for_start = true,
+    .waits_for_leader = true,
     .has_bolt_snapshots = true,
 };
 

@@ -289,16 +289,30 @@ static bool refuse_by_row(struct rpc_call *call) {
 
 /* etcd responds to no call until it is ready. Here, requests to the state machine wait for a leader
  * anyway. Other calls wait for half of their time, so that a node without a quorum still reports
- * its status. */
-static bool await_start(struct rpc_call *call) {
+ * its status.
+ *
+ * etcd also takes an election timeout to miss a crashed leader, whose clients reconnect meanwhile.
+ * This node misses it at once, so calls that require a leader wait that long for the successor. */
+static uint64_t leader_wait_ms(const struct rpc_call *call) {
     struct rpc_server *server = call->queue->server;
-    if (atomic_load(&server->was_serving) || call->has_awaited_start ||
-        !rpc__api(call)->waits_for_start || clock_ms() >= server->starting_until_ms ||
-        (call->method->access == RPC__BY_REQUEST && !rpc__call_needs_leader(call)))
+    bool is_starting = !atomic_load(&server->was_serving) && clock_ms() < server->starting_until_ms;
+    uint64_t limit_ms = is_starting ? UINT64_MAX : rpc__election_left_ms(server);
+    if (limit_ms == 0)
+        return 0;
+    bool waits =
+        rpc__call_needs_leader(call) || (is_starting && call->method->access != RPC__BY_REQUEST);
+    int32_t half_ms = rpc__ms_until(call->deadline) / 2;
+    return waits && half_ms > 0 ? least(limit_ms, (uint64_t)half_ms) : 0;
+}
+
+static bool await_leader(struct rpc_call *call) {
+    if (call->has_awaited_leader || !rpc__api(call)->waits_for_leader)
         return false;
-    int32_t wait_ms = rpc__ms_until(call->deadline) / 2;
+    int64_t wait_ms = (int64_t)leader_wait_ms(call);
+    if (wait_ms == 0)
+        return false;
     gpr_timespec deadline = gpr_time_add(call->begun, gpr_time_from_millis(wait_ms, GPR_TIMESPAN));
-    call->has_awaited_start = true;
+    call->has_awaited_leader = true;
     rpc__catch_up(call->queue, call->route->service, deadline, begin_again, call);
     return true;
 }
@@ -306,7 +320,7 @@ static bool await_start(struct rpc_call *call) {
 void rpc__call_begin(struct rpc_call *call) {
     call->users_version = atomic_load(&call->queue->server->users_version);
     rpc__detour_find(call);
-    if (refuse_by_row(call) || await_start(call))
+    if (refuse_by_row(call) || await_leader(call))
         return;
     if (!is_for_all(call)) {
         const struct claims claims = read_claims(call);

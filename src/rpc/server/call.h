@@ -113,7 +113,7 @@ struct rpc_call {
     struct raft_forwarder forwarder;  /* rpc_call_forwarder() */
     bool is_pipelined;                /* an internal call that counts as a separate call */
 
-    bool has_awaited_start;      /* it arrived before this node was ready, and has waited */
+    bool has_awaited_leader;     /* it has waited for this node's start, or for an election */
     bool has_caught_up;          /* it has waited for rpc__catch_up() */
     bool has_unread_certificate; /* if it has any: authentication was disabled when it began */
     bool is_write;               /* known once its answer is being sent */

@@ -46,7 +46,7 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     server->perimeter = config->perimeter;
     server->user_bytes = config->user_bytes;
     server->message_user_bytes = config->message_user_bytes;
-    server->leaderless_ms = config->leaderless_ms;
+    server->election_ms = config->election_ms;
     server->starting_until_ms = clock_ms() + config->starting_ms;
     server->slow_request_us = config->slow_request_us > 0 ? config->slow_request_us : UINT64_MAX;
     server->leaderless_since_ms = clock_ms();

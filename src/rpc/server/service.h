@@ -125,7 +125,7 @@ struct rpc__api {
     /* The code is OK if this node refuses nothing now. NULL: learners serve every method. */
     struct rpc__error (*learner_refusal)(const struct rpc_server *server);
     bool names_leader;       /* in the trailers of every response, not only of errors */
-    bool waits_for_start;    /* its clients take an open port for a ready server */
+    bool waits_for_leader;   /* its clients take a refusal during a start or an election as final */
     bool has_bolt_snapshots; /* a snapshot is a bbolt file, followed by its SHA-256 */
 };
 

@@ -1,5 +1,6 @@
 #include "rpc/server/state.h"
 
+#include "base/excess.h"
 #include "os/clock.h"
 
 struct admission *rpc_server_admission(const struct rpc_server *server) {
@@ -18,6 +19,11 @@ void rpc_server_set_lease_count(struct rpc_server *server, size_t count) {
 
 bool rpc__is_leaderless(struct rpc_server *server) {
     return atomic_load(&server->leaderless_since_ms) != 0;
+}
+
+uint64_t rpc__election_left_ms(struct rpc_server *server) {
+    uint64_t since_ms = atomic_load(&server->leaderless_since_ms);
+    return since_ms != 0 ? excess(since_ms + server->election_ms, clock_ms()) : 0;
 }
 
 static void note_leader(struct rpc_server *server, bool is_known) {

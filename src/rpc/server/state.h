@@ -192,7 +192,7 @@ struct rpc_server {
     _Atomic uint64_t cluster_id; /* of this node, once known */
     _Atomic raft_id member_id;
     _Atomic enum rpc_learner_refusal learner_refusal;
-    uint64_t leaderless_ms;               /* as configured */
+    uint64_t election_ms;                 /* as configured */
     uint64_t starting_until_ms;           /* on clock_ms() */
     _Atomic uint64_t leaderless_since_ms; /* on clock_ms(); 0: a leader is known */
     pthread_mutex_t leader_lock;          /* held for an instant only */
@@ -213,5 +213,7 @@ void rpc__server_release(struct rpc_server *server);
 grpc_slice rpc__leader_ref(struct rpc_server *server);
 
 bool rpc__is_leaderless(struct rpc_server *server);
+/* The rest of the first election timeout without a leader; 0: it is over, or a leader is known. */
+uint64_t rpc__election_left_ms(struct rpc_server *server);
 
 #endif

@@ -359,8 +359,8 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     atomic_fetch_add(&queue->server->streams, 1);
     rpc__server_hold(queue->server);
     set_deadline(stream, call->deadline);
-    if (stream->needs_leader && queue->server->leaderless_ms > 0 && !queue->leaderless.is_set)
-        rpc__timer_set(queue, &queue->leaderless, queue->server->leaderless_ms / 4 + 1);
+    if (stream->needs_leader && queue->server->election_ms > 0 && !queue->leaderless.is_set)
+        rpc__timer_set(queue, &queue->leaderless, queue->server->election_ms);
     stream->grpc = rpc__call_detach(call);
     start(stream);
     return stream;

@@ -8,6 +8,9 @@
 /* Changes of users and roles come in groups. */
 #define USERS_MS 100
 
+/* How many election timeouts a stream goes on without a leader, if its client insists on one. */
+#define LEADERLESS_ELECTIONS 3
+
 static void tell_streams(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, users_changed);
     struct rpc__stream *stream;
@@ -45,7 +48,7 @@ static void end_leaderless(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, leaderless);
     uint64_t since_ms = atomic_load(&queue->server->leaderless_since_ms);
     uint64_t waited_ms = since_ms != 0 ? clock_ms() - since_ms : 0;
-    uint64_t limit_ms = queue->server->leaderless_ms;
+    uint64_t limit_ms = LEADERLESS_ELECTIONS * queue->server->election_ms;
     bool is_to_end = waited_ms >= limit_ms;
     bool has_any = false;
     struct rpc__stream *stream;
