@@ -107,8 +107,7 @@ def acknowledge(connection, kind, flags, payload):
 
 
 def put_frames(stream):
-    return (http2.frame(http2.HEADERS, http2.END_HEADERS, stream, http2.request_headers(b"/etcdserverpb.KV/Put")) +
-            http2.frame(http2.DATA, http2.END_STREAM, stream, http2.message(etcd_kv.PutRequest(key=b"burst"))))
+    return http2.unary_call(stream, b"/etcdserverpb.KV/Put", etcd_kv.PutRequest(key=b"burst"))
 
 
 @test

@@ -64,8 +64,7 @@ def does_not_reset_a_client_that_has_yet_to_read_its_response(story):
     server = story.server().start()
     host, port = server.address.split(":")
     with socket.create_connection((host, int(port)), patient(60)) as connection:
-        connection.sendall(http2.HELLO + http2.frame(http2.HEADERS, http2.END_HEADERS, 1, http2.request_headers()) +
-                           http2.frame(http2.DATA, http2.END_STREAM, 1, http2.message(kv.PutRequest(key=b"key"))))
+        connection.sendall(http2.HELLO + http2.unary_call(1, b"/phalanx.v1.KVService/Put", kv.PutRequest(key=b"key")))
         wait_until(lambda: server.get("key").found, 20, "the put")
         began = time.monotonic()
         update = http2.frame(http2.WINDOW_UPDATE, payload=(1).to_bytes(4, "big"))

@@ -27,4 +27,9 @@ def message(request):
     return b"\0" + len(body).to_bytes(4, "big") + body
 
 
+def unary_call(stream, path, request):
+    return (frame(HEADERS, END_HEADERS, stream, request_headers(path)) +
+            frame(DATA, END_STREAM, stream, message(request)))
+
+
 HELLO = PREFACE + frame(SETTINGS)

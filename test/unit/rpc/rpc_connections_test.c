@@ -69,25 +69,32 @@ static void a_hello_names_a_connection_only_if_no_other_has_sent_it(void **state
     assert_false(rpc__connection_of_hello(hello, &found));
 }
 
+/* Returns the server's end. */
+static int given_a_connection(const void *owner, int *ret_sender) {
+    struct sockaddr_in server;
+    struct sockaddr_in client;
+    int listener = bound_to("127.0.0.1", &server, 0);
+    *ret_sender = bound_to("127.0.0.1", &client, 0);
+    assert_int_equal(listen(listener, 1), 0);
+    assert_int_equal(connect(*ret_sender, (struct sockaddr *)&server, sizeof server), 0);
+    int accepted = accept(listener, NULL, NULL);
+    assert_true(rpc__connection_enter(owner, accepted));
+    return accepted;
+}
+
 static void only_an_open_connection_with_recent_data_is_active(void **state) {
     (void)state;
     enum { HOUR_MS = 3600 * 1000 };
-    struct sockaddr_in server;
-    struct sockaddr_in client;
-    char byte = 0;
-    int listener = bound_to("127.0.0.1", &server, 0);
-    assert_int_equal(listen(listener, 1), 0);
-    int fd = bound_to("127.0.0.1", &client, 0);
-    assert_int_equal(connect(fd, (struct sockaddr *)&server, sizeof server), 0);
-    int accepted = accept(listener, NULL, NULL);
-    assert_true(rpc__connection_enter(&byte, accepted));
+    char byte = 0, other_owner = 0;
+    int sender;
+    int accepted = given_a_connection(&byte, &sender);
     assert_false(rpc__connections_are_active(&byte, HOUR_MS));
 
-    assert_int_equal(send(fd, &byte, 1, 0), 1);
+    assert_int_equal(send(sender, &byte, 1, 0), 1);
     assert_int_equal(recv(accepted, &byte, 1, 0), 1);
     assert_true(rpc__connections_are_active(&byte, HOUR_MS));
     assert_false(rpc__connections_are_active(&byte, 0));
-    assert_false(rpc__connections_are_active(&client, HOUR_MS));
+    assert_false(rpc__connections_are_active(&other_owner, HOUR_MS));
 
     close(accepted);
     assert_false(rpc__connections_are_active(&byte, HOUR_MS));
@@ -96,14 +103,8 @@ static void only_an_open_connection_with_recent_data_is_active(void **state) {
 static char unread[3000];
 
 static int given_a_connection_with_unread_data(void) {
-    struct sockaddr_in server;
-    struct sockaddr_in client;
-    int listener = bound_to("127.0.0.1", &server, 0);
-    int sender = bound_to("127.0.0.1", &client, 0);
-    assert_int_equal(listen(listener, 1), 0);
-    assert_int_equal(connect(sender, (struct sockaddr *)&server, sizeof server), 0);
-    int accepted = accept(listener, NULL, NULL);
-    assert_true(rpc__connection_enter(unread, accepted));
+    int sender;
+    int accepted = given_a_connection(unread, &sender);
     assert_int_equal(send(sender, unread, sizeof unread, 0), sizeof unread);
     assert_int_equal(recv(accepted, unread, sizeof unread, MSG_PEEK | MSG_WAITALL), sizeof unread);
     return accepted;
