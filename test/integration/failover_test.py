@@ -60,14 +60,19 @@ def clients_that_require_a_leader_wait_for_the_successor_of_a_killed_one(story):
     client = node.client()
     with concurrent.futures.ThreadPoolExecutor() as pool:
         put = pool.submit(ask, client, 'KV/Put key:"a"', hasleader="true")
+        members = pool.submit(ask, client, "Cluster/MemberList linearizable:true")
         watch = EtcdWatch(client, hasleader="true")
         story.at_end(watch.end)
         watch.create("a", start_revision=1)
+        began = time.monotonic()
         hasty = ask(client, 'KV/Range key:"a" serializable:true', timeout=1, hasleader="true")
+        waited_s = time.monotonic() - began
         paused.resume()
-    expect(hasty == "UNAVAILABLE etcdserver: no leader", hasty)
     expect("header" in put.result(), put.result())
+    expect("peerURLs" in members.result(), members.result())
     expect(watch.next().created and watch.next().events[0].kv.key == b"a")
+    expect(hasty.startswith(("UNAVAILABLE etcdserver: no leader", "DEADLINE_EXCEEDED")), hasty)
+    expect(waited_s > 0.7, "it was refused after", waited_s, "s")
 
 
 @test

@@ -23,10 +23,11 @@ static void list_if_confirmed(void *call, const struct rpc__answer *answer) {
 }
 
 /* The leader lists the members, and may have been deposed without knowing it. So a quorum confirms
- * it first. Without a leader, a linearizable list is refused anyway. */
+ * it first. If an election has brought no leader, a linearizable list is refused anyway. */
 static void list_members(struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
     if (rpc__etcd_is_linearizable_list(rpc__call_body(call)) &&
-        !rpc__is_leaderless(call->queue->server))
+        (!rpc__is_leaderless(server) || rpc__election_left_ms(server) > 0))
         rpc__catch_up(call->queue, call->route->service, call->deadline, list_if_confirmed, call);
     else
         rpc__members_on_call(call);

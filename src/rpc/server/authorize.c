@@ -293,23 +293,24 @@ static bool refuse_by_row(struct rpc_call *call) {
  *
  * etcd also takes an election timeout to miss a crashed leader, whose clients reconnect meanwhile.
  * This node misses it at once, so calls that require a leader wait that long for the successor. */
-static uint64_t leader_wait_ms(const struct rpc_call *call) {
+static int64_t leader_wait_ms(const struct rpc_call *call) {
     struct rpc_server *server = call->queue->server;
-    bool is_starting = !atomic_load(&server->was_serving) && clock_ms() < server->starting_until_ms;
-    uint64_t limit_ms = is_starting ? UINT64_MAX : rpc__election_left_ms(server);
-    if (limit_ms == 0)
+    if (!atomic_load(&server->was_serving) && clock_ms() < server->starting_until_ms) {
+        bool waits = call->method->access != RPC__BY_REQUEST || rpc__call_needs_leader(call);
+        return waits ? rpc__ms_until(call->deadline) / 2 : 0;
+    }
+    int64_t election_ms = (int64_t)rpc__election_left_ms(server);
+    if (election_ms == 0 || !rpc__call_needs_leader(call))
         return 0;
-    bool waits =
-        rpc__call_needs_leader(call) || (is_starting && call->method->access != RPC__BY_REQUEST);
-    int32_t half_ms = rpc__ms_until(call->deadline) / 2;
-    return waits && half_ms > 0 ? least(limit_ms, (uint64_t)half_ms) : 0;
+    int64_t left_ms = rpc__ms_until(call->deadline);
+    return left_ms < election_ms ? left_ms : election_ms;
 }
 
 static bool await_leader(struct rpc_call *call) {
     if (call->has_awaited_leader || !rpc__api(call)->waits_for_leader)
         return false;
-    int64_t wait_ms = (int64_t)leader_wait_ms(call);
-    if (wait_ms == 0)
+    int64_t wait_ms = leader_wait_ms(call);
+    if (wait_ms <= 0)
         return false;
     gpr_timespec deadline = gpr_time_add(call->begun, gpr_time_from_millis(wait_ms, GPR_TIMESPAN));
     call->has_awaited_leader = true;
