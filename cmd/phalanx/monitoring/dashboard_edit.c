@@ -112,12 +112,12 @@ static void serve_delete(const struct edit *edit) {
     swap(edit, &(struct cli_write){edit->key, .mod_revision = edit->revision, .is_delete = true});
 }
 
-static bool read_revision(const struct http_exchange *exchange, const char *name,
+static bool read_revision(const struct http_exchange *exchange, const char *name, bool is_required,
                           int64_t *ret_revision) {
-    char digits[19]; /* too short to overflow */
+    char digits[19] = ""; /* too short to overflow */
     struct bytes text;
-    if (!http_parameter(exchange, name, digits, sizeof digits, &text) || text.len == 0 ||
-        strspn(digits, "0123456789") != text.len)
+    if (!http_parameter(exchange, name, digits, sizeof digits, &text) ||
+        (is_required && text.len == 0) || strspn(digits, "0123456789") != text.len)
         return false;
     *ret_revision = strtoll(digits, NULL, 10);
     return true;
@@ -128,7 +128,7 @@ static void serve_restore(const struct edit *edit) {
     struct cli_dashboard_editor *editor = edit->editor;
     struct kv_request request = {.operation = KV_RANGE, .range.span.key = edit->key};
     struct kv_response response;
-    if (!read_revision(edit->exchange, "at", &request.range.revision) ||
+    if (!read_revision(edit->exchange, "at", true, &request.range.revision) ||
         request.range.revision == 0) {
         http_respond_text(edit->exchange, 400, "at must be a revision\n");
         return;
@@ -168,9 +168,9 @@ static void roll_back(const struct edit *edit, bool is_preview) {
     uint64_t digest = 0;
     int64_t until = 0;
     if (edit->revision == 0 || !read_hex(edit->exchange, "digest", &digest) ||
-        !read_revision(edit->exchange, "until", &until) ||
+        !read_revision(edit->exchange, "until", false, &until) ||
         !cli_rollback_init(&rollback, COMMAND, edit->key)) {
-        http_respond_text(edit->exchange, 400, "a rollback needs a folder and two revisions\n");
+        http_respond_text(edit->exchange, 400, "a rollback needs a folder and a revision\n");
         return;
     }
     rollback.revision = edit->revision;
@@ -226,7 +226,7 @@ void cli_dashboard_editor_serve(struct cli_dashboard_editor *editor, struct http
         return;
     }
     if (!http_parameter(exchange, "key", key, sizeof key, &edit.key) || edit.key.len == 0 ||
-        !read_revision(exchange, "revision", &edit.revision)) {
+        !read_revision(exchange, "revision", true, &edit.revision)) {
         http_respond_text(exchange, 400, "a write needs a key of 1 to 480 bytes, and a revision\n");
         return;
     }

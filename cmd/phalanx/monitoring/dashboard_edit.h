@@ -11,7 +11,7 @@
  *     POST /edit/preview?key=F&revision=R&until=U             what would roll folder F back to R
  *     POST /edit/rollback?key=F&revision=R&until=U&digest=D   does that
  *
- * If U is 0, that is `cp F F -rev R -delete`. Otherwise, the changes after revision U stay. A
+ * Without U, or with 0, that is `cp F F -rev R -delete`. Otherwise, the changes after U stay. A
  * preview writes nothing. Its body has the changes with whole values, and their digest D. The
  * rollback has a conflict unless it finds the same changes. Both list the keys that will differ.
  *
