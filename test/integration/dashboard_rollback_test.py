@@ -79,6 +79,21 @@ def an_older_page_rolls_back_and_an_older_cli_is_refused(story):
 
 
 @test
+def the_review_names_all_keys_that_stay_different_and_the_outcome_a_few(story):
+    server, tab = open_alone(story)
+    client = server.client()
+    client.put("app/key", "good")
+    bad, lease = client.put("app/key", "bad").revision, grant(client)
+    for number in range(8):
+        ask(client, f'KV/Put key:"app/web-{number}" lease:{lease}')
+    tab.select_folder("app/")
+    tab.review_rollback(bad)
+    tab.see("#rollback-summary", "app/web-6, app/web-7.")
+    tab.click("Roll back")
+    tab.see("#outcome", "app/web-4, and 3 more.")
+
+
+@test
 def a_refused_rollback_begins_with_the_change_of_the_colleague(story):
     cluster, folder = SecureCluster(story), story.directory / "files"
     folder.mkdir()

@@ -2,7 +2,7 @@
 // overwrites a later change.
 
 import { byId, element, setAttributes } from './dom.js';
-import { dayAndClock } from './format.js';
+import { count, dayAndClock } from './format.js';
 import { clientOf } from './locks.js';
 import { folderLink, keyLink, nameOfHex } from './names.js';
 import { ABSENT, fetchVersionAfter, sendChange } from './requests.js';
@@ -37,18 +37,22 @@ export const describeFailure = ({ isInDoubt, message }) => `${isInDoubt ? 'The w
  */
 export const describeRefusal = (isInDoubt, reason) => `${isInDoubt ? 'The earlier attempt may have been applied, but' : 'Nothing was written, because'} ${reason}.`;
 
+// The bar stays on the screen, so it must not grow with the folder.
+const BAR_NAMES_MAX = 5;
+
 const REASONS = {
   lease: 'Keys that have or had a lease belong to running programs, so these still differ',
   changed: 'These keys were changed again, and keep their newer values',
 };
 
 /**
- * Sentences that name the keys which a rollback leaves different.
- * @type {(differing: {key_hex: string, reason: string}[]) => string[]}
+ * Sentences that name the keys which a rollback leaves different, at most `most` for each reason.
+ * @type {(differing: {key_hex: string, reason: string}[], most?: number) => string[]}
  */
-export const describeDiffering = (differing) => Object.entries(REASONS).flatMap(([reason, lead]) => {
+export const describeDiffering = (differing, most = Infinity) => Object.entries(REASONS).flatMap(([reason, lead]) => {
   const names = differing.filter((key) => key.reason === reason).map(({ key_hex: hex }) => nameOfHex(hex));
-  return names.length > 0 ? [`${lead}: ${names.join(', ')}.`] : [];
+  const rest = names.length > most ? `, and ${count(names.length - most)} more` : '';
+  return names.length > 0 ? [`${lead}: ${names.slice(0, most).join(', ')}${rest}.`] : [];
 });
 
 const hasValueOf = (version, other) => (other.deleted ? version.deleted : !version.deleted && version.value === other.value && version.value_bytes === other.value_bytes);
@@ -133,7 +137,7 @@ export function createOutcome(undone) {
       const isPartial = differing.length > 0;
       const lead = until ? `${isPartial ? 'Partly undid' : 'Undid'} revision ${until} of` : isPartial ? 'Partly rolled' : 'Rolled';
       const target = until ? '' : ` back to revision ${at}`;
-      const sentences = [author ? `${target}. ${author}` : `${target}, in revision ${revision}.`, ...describeDiffering(differing)];
+      const sentences = [author ? `${target}. ${author}` : `${target}, in revision ${revision}.`, ...describeDiffering(differing, BAR_NAMES_MAX)];
       say({ hex, href: folderLink(hex) }, lead, sentences.join(' '), { offer: author ? null : offer, tone: isPartial ? 'warn' : null });
     },
   };
