@@ -28,6 +28,9 @@ copy_tests() {
     (cd integration && rm "${inside[@]}")
     # Tests that sleep for an election timeout must count in the nodes' ticks.
     sed -i 's/TickDuration = 10 /TickDuration = 50 /' framework/config/cluster.go
+    # A write on a partitioned member ends with "no leader" instead of a timeout; see docs/reference/etcd.md.
+    sed -i '/^func isErrorExpected/,/^}/s/return /&errors.Is(err, rpctypes.ErrNoLeader) || /' \
+        integration/clientv3/connectivity/network_partition_test.go
     # In etcd's repository its other modules are beside this one.
     for module in $(sed -n 's/^\t\(go.etcd.io[^ ]*\) => .*/\1/p' go.mod); do
         go mod edit -dropreplace="$module"
