@@ -84,43 +84,34 @@ static void swap_value(const struct edit *edit, struct bytes value, int64_t leas
                                    .keeps_lease = exists});
 }
 
-/* An absent parameter is 0. */
-static bool read_hex(const struct http_exchange *exchange, const char *name, uint64_t *ret_number) {
-    char digits[17] = "";
+/* The base is 10 or 16. An absent parameter leaves the number as it is. */
+static bool read_number(const struct http_exchange *exchange, const char *name, int base,
+                        int64_t *number) {
+    char digits[17] = ""; /* too short to overflow */
     struct bytes text;
     if (!http_parameter(exchange, name, digits, sizeof digits, &text) ||
-        strspn(digits, "0123456789abcdef") != text.len)
+        strspn(digits, base == 16 ? "0123456789abcdef" : "0123456789") != text.len)
         return false;
-    *ret_number = strtoull(digits, NULL, 16);
+    if (text.len > 0)
+        *number = (int64_t)strtoull(digits, NULL, base);
     return true;
 }
 
 static void serve_put(const struct edit *edit) {
     struct bytes value;
-    uint64_t lease = 0;
-    if (!read_hex(edit->exchange, "lease", &lease))
+    int64_t lease = 0;
+    if (!read_number(edit->exchange, "lease", 16, &lease))
         http_respond_text(edit->exchange, 400, "lease must be a hexadecimal ID\n");
     else if (!http_read_body(edit->exchange, edit->editor->value, VALUE_BYTES_MAX, &value))
         http_respond_text(edit->exchange, 400, "the value is incomplete, or larger than 1 MiB\n");
     else if (!text_is_utf8(value) || memchr(value.data, '\0', value.len) != NULL)
         http_respond_text(edit->exchange, 400, "the value is not text; use `phalanx put`\n");
     else
-        swap_value(edit, value, (int64_t)lease);
+        swap_value(edit, value, lease);
 }
 
 static void serve_delete(const struct edit *edit) {
     swap(edit, &(struct cli_write){edit->key, .mod_revision = edit->revision, .is_delete = true});
-}
-
-static bool read_revision(const struct http_exchange *exchange, const char *name, bool is_required,
-                          int64_t *ret_revision) {
-    char digits[19] = ""; /* too short to overflow */
-    struct bytes text;
-    if (!http_parameter(exchange, name, digits, sizeof digits, &text) ||
-        (is_required && text.len == 0) || strspn(digits, "0123456789") != text.len)
-        return false;
-    *ret_revision = strtoll(digits, NULL, 10);
-    return true;
 }
 
 /* The value does not pass through the browser, so its bytes are restored exactly. */
@@ -128,7 +119,7 @@ static void serve_restore(const struct edit *edit) {
     struct cli_dashboard_editor *editor = edit->editor;
     struct kv_request request = {.operation = KV_RANGE, .range.span.key = edit->key};
     struct kv_response response;
-    if (!read_revision(edit->exchange, "at", true, &request.range.revision) ||
+    if (!read_number(edit->exchange, "at", 10, &request.range.revision) ||
         request.range.revision == 0) {
         http_respond_text(edit->exchange, 400, "at must be a revision\n");
         return;
@@ -165,10 +156,10 @@ static void respond_with_rollback(const struct edit *edit, const struct cli_roll
 static void roll_back(const struct edit *edit, bool is_preview) {
     struct cli_caller *caller = edit->editor->caller;
     struct cli_rollback rollback;
-    uint64_t digest = 0;
+    int64_t digest = 0;
     int64_t until = 0;
-    if (edit->revision == 0 || !read_hex(edit->exchange, "digest", &digest) ||
-        !read_revision(edit->exchange, "until", false, &until) ||
+    if (edit->revision == 0 || !read_number(edit->exchange, "digest", 16, &digest) ||
+        !read_number(edit->exchange, "until", 10, &until) ||
         !cli_rollback_init(&rollback, COMMAND, edit->key)) {
         http_respond_text(edit->exchange, 400, "a rollback needs a folder and a revision\n");
         return;
@@ -176,7 +167,7 @@ static void roll_back(const struct edit *edit, bool is_preview) {
     rollback.revision = edit->revision;
     rollback.until = until;
     enum cli_exit end = is_preview ? cli_rollback_preview(&rollback, caller)
-                                   : cli_rollback_commit(&rollback, caller, digest);
+                                   : cli_rollback_commit(&rollback, caller, (uint64_t)digest);
     const char *message = rollback.changes.message.text;
     if (end == CLI_EXIT_OK)
         respond_with_rollback(edit, &rollback);
@@ -220,13 +211,13 @@ void cli_dashboard_editor_serve(struct cli_dashboard_editor *editor, struct http
     const struct route *route = find_route(path);
     char key[KEY_BYTES_MAX + 1], text[KV_MESSAGE_BYTES_MAX + 1];
     struct bytes message;
-    struct edit edit = {.editor = editor, .exchange = exchange};
+    struct edit edit = {.editor = editor, .exchange = exchange, .revision = -1};
     if (route == NULL) {
         http_respond_text(exchange, 405, "only GET and HEAD are allowed for this path\n");
         return;
     }
     if (!http_parameter(exchange, "key", key, sizeof key, &edit.key) || edit.key.len == 0 ||
-        !read_revision(exchange, "revision", true, &edit.revision)) {
+        !read_number(exchange, "revision", 10, &edit.revision) || edit.revision < 0) {
         http_respond_text(exchange, 400, "a write needs a key of 1 to 480 bytes, and a revision\n");
         return;
     }
