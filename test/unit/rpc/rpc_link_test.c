@@ -362,8 +362,8 @@ static void strangers_make_room(void **state) {
     for (size_t i = 0; i < RPC__LINKS_MAX; i++) {
         clients[i] = raw_client_new(b.port);
         streams[i] = raw_stream_open(clients[i], RPC__EXCHANGE_PATH);
+        PEER_WAIT(&b, b.up_count == i + 1); /* or two threads could record them in another order */
     }
-    PEER_WAIT(&b, b.up_count == RPC__LINKS_MAX);
     dial = peer_dial(&a, b.address);
     struct peer_link *at_a = peer_link(&a, 0);
     PEER_WAIT(&a, at_a->hello_count == 1);
