@@ -4,7 +4,6 @@
 #include "debug/pages.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 static void send_page(struct http_exchange *exchange, const struct debug_keys *keys) {
     char *body = malloc(DEBUG_KEYS_BYTES_MAX);
@@ -78,20 +77,17 @@ void debug__http_send_data(struct http_exchange *exchange,
     char prefix[KEY_BYTES_MAX + 1];
     char start[KEY_BYTES_MAX + 1];
     char sought[KEY_BYTES_MAX + 1];
-    char before[19]; /* too short to overflow */
     struct bytes text;
     struct debug_query query = {.view = view};
     if (!http_parameter(exchange, "view", view, sizeof view, &text) ||
         !http_parameter(exchange, "prefix", prefix, sizeof prefix, &query.prefix) ||
         !http_parameter(exchange, "start", start, sizeof start, &query.start) ||
         !http_parameter(exchange, "text", sought, sizeof sought, &query.text) ||
-        !http_parameter(exchange, "before", before, sizeof before, &text) ||
-        strspn(before, "0123456789") != text.len) {
+        !http_number(exchange, "before", 10, &query.before)) {
         http_respond_text(exchange, 400,
                           "view must be a view's name, prefix, start and text at most 480 bytes "
                           "each, and before a revision\n");
         return;
     }
-    query.before = strtoll(before, NULL, 10);
     send_inspection(exchange, config, &query);
 }

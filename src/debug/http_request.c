@@ -4,6 +4,7 @@
 
 #include <civetweb.h>
 
+#include <stdlib.h>
 #include <strings.h>
 
 /* False also for a request that could not be read. */
@@ -81,6 +82,18 @@ bool http_parameter(const struct http_exchange *exchange, const char *name, char
     if (len < -1)
         return false;
     *ret_value = len < 0 ? (struct bytes){0} : bytes_of(buffer, (size_t)len);
+    return true;
+}
+
+bool http_number(const struct http_exchange *exchange, const char *name, int base,
+                 int64_t *number) {
+    char digits[19]; /* too short to overflow */
+    struct bytes text;
+    if (!http_parameter(exchange, name, digits, base == 16 ? 17 : sizeof digits, &text) ||
+        strspn(digits, base == 16 ? "0123456789abcdef" : "0123456789") != text.len)
+        return false;
+    if (text.len > 0)
+        *number = (int64_t)strtoull(digits, NULL, base);
     return true;
 }
 

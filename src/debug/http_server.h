@@ -53,6 +53,11 @@ const struct node_viewer *http_viewer(const struct http_exchange *exchange);
 MUST_USE bool http_parameter(const struct http_exchange *exchange, const char *name, char *buffer,
                              size_t capacity, struct bytes *ret_value);
 
+/* Reads a parameter of up to 18 digits in base 10, or up to 16 in base 16. If it is absent or
+ * empty, `number` stays as it is. False: it is no such number. */
+MUST_USE bool http_number(const struct http_exchange *exchange, const char *name, int base,
+                          int64_t *number);
+
 /* Responds with 421 or 403 if the request may come from another site's page (origin.h), and then
  * returns true. `hosts` is a comma-separated list of additional names for this server. */
 bool http_refuse_other_sites(struct http_exchange *exchange, const char *hosts);

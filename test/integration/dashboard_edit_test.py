@@ -342,6 +342,8 @@ def a_write_needs_the_flag_the_token_a_post_and_the_same_origin(story):
         expect(request(f"{url}edit/put?{query}", body=body)[0] == 400, query, body)
     expect(request(f"{url}edit/put?key=key&revision=0")[0] == 409)
     expect(request(f"{url}edit/put?key=gone&revision=1")[0] == 409)
+    expect(request(f"{url}edit/put?key=key&revision={'9' * 18}")[0] == 409)
+    expect(request(f"{url}edit/put?key=key&revision={'9' * 19}")[0] == 400)
     status, body = request(f"{url}edit/put?key=key&revision={revision}", Sec_Fetch_Site="same-origin")
     expect((status, json.loads(body)) == (200, {"revision": revision + 1}), "something else was written", body)
     expect(client.get("key").value == b"new")

@@ -84,23 +84,10 @@ static void swap_value(const struct edit *edit, struct bytes value, int64_t leas
                                    .keeps_lease = exists});
 }
 
-/* The base is 10 or 16. An absent parameter leaves the number as it is. */
-static bool read_number(const struct http_exchange *exchange, const char *name, int base,
-                        int64_t *number) {
-    char digits[17] = ""; /* too short to overflow */
-    struct bytes text;
-    if (!http_parameter(exchange, name, digits, sizeof digits, &text) ||
-        strspn(digits, base == 16 ? "0123456789abcdef" : "0123456789") != text.len)
-        return false;
-    if (text.len > 0)
-        *number = (int64_t)strtoull(digits, NULL, base);
-    return true;
-}
-
 static void serve_put(const struct edit *edit) {
     struct bytes value;
     int64_t lease = 0;
-    if (!read_number(edit->exchange, "lease", 16, &lease))
+    if (!http_number(edit->exchange, "lease", 16, &lease))
         http_respond_text(edit->exchange, 400, "lease must be a hexadecimal ID\n");
     else if (!http_read_body(edit->exchange, edit->editor->value, VALUE_BYTES_MAX, &value))
         http_respond_text(edit->exchange, 400, "the value is incomplete, or larger than 1 MiB\n");
@@ -119,7 +106,7 @@ static void serve_restore(const struct edit *edit) {
     struct cli_dashboard_editor *editor = edit->editor;
     struct kv_request request = {.operation = KV_RANGE, .range.span.key = edit->key};
     struct kv_response response;
-    if (!read_number(edit->exchange, "at", 10, &request.range.revision) ||
+    if (!http_number(edit->exchange, "at", 10, &request.range.revision) ||
         request.range.revision == 0) {
         http_respond_text(edit->exchange, 400, "at must be a revision\n");
         return;
@@ -158,8 +145,8 @@ static void roll_back(const struct edit *edit, bool is_preview) {
     struct cli_rollback rollback;
     int64_t digest = 0;
     int64_t until = 0;
-    if (edit->revision == 0 || !read_number(edit->exchange, "digest", 16, &digest) ||
-        !read_number(edit->exchange, "until", 10, &until) ||
+    if (edit->revision == 0 || !http_number(edit->exchange, "digest", 16, &digest) ||
+        !http_number(edit->exchange, "until", 10, &until) ||
         !cli_rollback_init(&rollback, COMMAND, edit->key)) {
         http_respond_text(edit->exchange, 400, "a rollback needs a folder and a revision\n");
         return;
@@ -217,7 +204,7 @@ void cli_dashboard_editor_serve(struct cli_dashboard_editor *editor, struct http
         return;
     }
     if (!http_parameter(exchange, "key", key, sizeof key, &edit.key) || edit.key.len == 0 ||
-        !read_number(exchange, "revision", 10, &edit.revision) || edit.revision < 0) {
+        !http_number(exchange, "revision", 10, &edit.revision) || edit.revision < 0) {
         http_respond_text(exchange, 400, "a write needs a key of 1 to 480 bytes, and a revision\n");
         return;
     }
