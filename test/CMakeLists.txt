@@ -10,7 +10,8 @@ function(phalanx_test name labels program)
   endif()
   add_test(NAME ${name} COMMAND ${CMAKE_SOURCE_DIR}/test/schedule/timed.sh ${name} ${program} ${ARGN}
     WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/test)
-  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900 SKIP_RETURN_CODE 77)
+  # The timeout only ends a test that hangs. Nine tests share two cores, which may be slow ones.
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 1800 SKIP_RETURN_CODE 77)
 endfunction()
 
 function(phalanx_test_support name)

@@ -15,7 +15,7 @@ from support.go import go_environment
 from support.story import ROOT, Skip, expect, patient, require
 
 SOURCES = {"python": "client.py", "go": "main.go", "node": "client.js"}
-BUILD_S = 700  # a first build compiles gRPC for Go
+BUILD_S = 1400  # a first build compiles gRPC for Go
 
 
 def tools_for(language, folder):

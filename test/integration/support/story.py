@@ -51,8 +51,8 @@ SKIPPED = 77
 IS_CI = os.environ.get("CI") == "true"
 IS_MEMORY_RUN = os.environ.get("PHALANX_MEMORY") == "1"
 
-# Before ctest's own limit of 900 s, which would not let us clean up.
-TIME_LIMIT_S = 850
+# Before ctest's own limit of 1800 s, which would not let us clean up.
+TIME_LIMIT_S = 1750
 
 CliResult = collections.namedtuple("CliResult", "status out err")
 
