@@ -18,17 +18,6 @@ LOSE_A_RESPONSE = """((real) => {
     };
 })(fetch)"""
 
-# The page comes from a node, and its edit routes from the CLI. These make one of them act as in 3.0.
-OLDER_PAGE = "((real) => { window.fetch = (url, options) => real(url.replace('&until=0', ''), options); })(fetch)"
-OLDER_CLI = """((real) => {
-    window.fetch = async (url, options) => {
-        const response = await real(url, options);
-        if (!url.startsWith('edit/preview')) return response;
-        const { digest, changes } = await response.json();
-        return Response.json({ digest, changes });
-    };
-})(fetch)"""
-
 
 def values(client, *names):
     return [(got.value.decode() if got.found else None) for got in (client.get(f"app/{name}") for name in names)]
@@ -56,25 +45,6 @@ def the_first_change_after_a_compaction_is_rolled_back(story):
     client.put("app/later", "1")
     roll_back(tab, bad)
     expect(values(client, "key", "later") == ["good", None])
-    tab.expect_quiet()
-
-
-@test
-def an_older_page_rolls_back_and_an_older_cli_is_refused(story):
-    server, tab = open_alone(story)
-    client = server.client()
-    client.put("app/key", "good")
-    tab.evaluate(OLDER_PAGE)
-    roll_back(tab, client.put("app/key", "bad").revision)
-    expect(values(client, "key") == ["good"])
-
-    tab.evaluate(OLDER_CLI)
-    tab.click("Undo")
-    tab.see("#rollback-problem", "upgrade the CLI")
-    tab.click("Roll back")
-    tab.click("Cancel", "#rollback button")
-    tab.see("#revisions")
-    expect(values(client, "key") == ["good"])
     tab.expect_quiet()
 
 

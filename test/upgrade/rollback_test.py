@@ -31,8 +31,8 @@ class Installation:
                         "user add shop -no-password", "role grant shop read shop/ -prefix", "user grant shop shop"):
             self.ask(command)
 
-    def run(self, command, program=None):
-        cli = (program or self.program).with_name("phalanx")
+    def run(self, command):
+        cli = self.program.with_name("phalanx")
         done = subprocess.run([cli, *command.split()], env=self.settings, cwd=self.story.directory,
                               capture_output=True, text=True, timeout=400, check=False)
         expect(done.returncode == 0, done)
@@ -78,7 +78,7 @@ def use_new_features(story, cluster):
 
 def expect_restorable(story, cluster):
     url = cluster.settings["BACKUP_URL"]
-    expect("all valid" in cluster.run(f"backup verify {url}", CURRENT))  # it replays the message too
+    expect("all valid" in cluster.run(f"backup verify {url}"))
     for kind, source in (("snapshot", "saved"), ("backup", url)):
         node = story.server(story.directory / kind, CLUSTER_KEY=OLD)
         cluster.run(f"{kind} restore {source} -data-dir {kind} -node-id node-1")

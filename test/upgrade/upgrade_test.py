@@ -2,7 +2,6 @@
 
 run.sh builds the other server, and names it: PHALANX_PREVIOUS."""
 
-import itertools
 import os
 import pathlib
 import sys
@@ -19,7 +18,7 @@ from support.history import Clients, History  # noqa: E402
 from support.mesh import Mesh  # noqa: E402
 from support.proto import cluster as messages  # noqa: E402
 from support.proto import etcd_cluster  # noqa: E402
-from support.shell import ERROR, Shell  # noqa: E402
+from support.shell import Shell  # noqa: E402
 from support.story import SERVER, wait_until  # noqa: E402
 
 PREVIOUS = os.environ["PHALANX_PREVIOUS"]
@@ -229,21 +228,6 @@ def lead(cluster, node):
     cluster.wait_until_all_follow()
 
 
-def expect_refusals(cluster):
-    """At each member, whichever leads. The large value is forwarded as a call of its own."""
-    folder = cluster.story.directory / "pushed"
-    folder.mkdir(exist_ok=True)
-    for name in "ab":
-        (folder / name).write_bytes(bytes(700_000))
-    revision = cluster.leader().client().current_status().revision
-    for leader in cluster:
-        lead(cluster, leader)
-        for node, words in itertools.product(cluster, (("put", "k", "v"), ("push", str(folder), "pushed/"))):
-            Shell(node.address).fails(ERROR, *words, "-m", "why", "-timeout", "60s",
-                                      says=["3.1 or later on every member"])
-    expect(cluster.leader().client().current_status().revision == revision, "a write lost its message")
-
-
 def compact_in_earnest(cluster):
     client = cluster.leader().client()
     fill_history(client)
@@ -260,9 +244,8 @@ def origins_and_messages_survive_an_upgrade_and_a_rollback(story):
     first.put("shop/replaced", "1")
     for node in (first, second):
         change_version(cluster, node, SERVER)
-    expect_refusals(cluster)
-    change_version(cluster, last, SERVER)
     Shell(first.address).ok("put", "shop/new", "1", "-m", "ticket 7", "-timeout", "60s")
+    change_version(cluster, last, SERVER)
     Shell(first.address).ok("put", "shop/replaced", "2", "-m", "ticket 8", "-timeout", "60s")
     written = origins(first)
     expect(written["old"]["time"] and written["new"]["message"] == "ticket 7", written)
@@ -271,7 +254,7 @@ def origins_and_messages_survive_an_upgrade_and_a_rollback(story):
 
     change_version(cluster, first, PREVIOUS)
     lead(cluster, second)
-    compact_in_earnest(cluster)  # in the format of the previous version
+    compact_in_earnest(cluster)
     miss_what_the_log_keeps(cluster, first)
     for node in (second, last):
         change_version(cluster, node, PREVIOUS)

@@ -187,10 +187,11 @@ static struct kv_request with_message(const struct pursuit *p) {
     return request;
 }
 
-/* etcd and older servers know nothing of messages, and say only that they lack the method. */
+/* etcd knows nothing of messages, and says only that it lacks the method. */
 static void explain_message(const struct kv_request *request, struct rpc_outcome *outcome) {
     if (request->sender.message.len > 0 && outcome->code == RPC_UNIMPLEMENTED)
-        (void)snprintf(outcome->detail, sizeof outcome->detail, KV_MESSAGE_VERSION_TEXT);
+        (void)snprintf(outcome->detail, sizeof outcome->detail,
+                       "this server stores no messages: write without -m");
 }
 
 struct kv_attempt {

@@ -1,8 +1,8 @@
 /* The methods that take a write's message, which travels as metadata.
  *
- * etcd and Phalanx 3.0 ignore unknown metadata, and would store the write without its message. So
- * such a write calls its method by a second path, which they refuse as UNIMPLEMENTED. That also
- * holds behind a load balancer, where an earlier question about the version would prove nothing. */
+ * etcd ignores unknown metadata, and would store the write without its message. So such a write
+ * calls its method by a second path, which etcd refuses as UNIMPLEMENTED. That also holds behind a
+ * load balancer, where an earlier question about the version would prove nothing. */
 #ifndef PHALANX_RPC_TRANSPORT_MESSAGE_PATHS_H
 #define PHALANX_RPC_TRANSPORT_MESSAGE_PATHS_H
 
