@@ -8,6 +8,7 @@ set(type_css "text/css; charset=utf-8")
 set(type_js "text/javascript; charset=utf-8")
 set(type_svg "image/svg+xml")
 
+cmake_path(GET OUTPUT PARENT_PATH folder)
 set(arrays "")
 set(table "")
 set(number 0)
@@ -22,14 +23,11 @@ foreach(file IN LISTS FILES)
     set(path "/")
   endif()
   # -n: neither name nor time, so that the same file gives the same bytes.
-  execute_process(COMMAND ${GZIP} -9n INPUT_FILE ${file} OUTPUT_FILE ${OUTPUT}.gz
+  execute_process(COMMAND ${GZIP} -9n INPUT_FILE ${file} OUTPUT_FILE ${folder}/${name}.gz
     COMMAND_ERROR_IS_FATAL ANY)
-  file(SHA256 ${OUTPUT}.gz hash)
+  file(SHA256 ${folder}/${name}.gz hash)
   string(SUBSTRING ${hash} 0 16 tag)
-  file(READ ${OUTPUT}.gz content HEX)
-  file(REMOVE ${OUTPUT}.gz)
-  string(REGEX REPLACE "([0-9a-f][0-9a-f])" "0x\\1," content "${content}")
-  string(APPEND arrays "static const uint8_t asset_${number}[] = {${content}};\n")
+  string(APPEND arrays "static const uint8_t asset_${number}[] = {\n#embed \"${name}.gz\"\n};\n")
   string(APPEND table
     "    {\"${path}\", \"${type_${ending}}\", \"\\\"${tag}\\\"\", {asset_${number}, sizeof asset_${number}}},\n")
   math(EXPR number "${number} + 1")
