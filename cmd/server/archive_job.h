@@ -39,8 +39,7 @@ void archive_job_visit(struct archive_job *job, struct server *s, const struct n
 void archive_job_replay(struct archive_job *job, struct server *s, uint64_t cluster_id);
 void archive_job_discard(struct archive_job *job);
 /* Put the replayed state in place, once the stores are closed. */
-MUST_USE enum status archive_job_install(struct archive_job *job, uint64_t seal,
-                                         size_t voter_count);
+enum status archive_job_install(struct archive_job *job, uint64_t seal, size_t voter_count);
 
 /* False: the thread still works and cannot be interrupted, so the process has to end at once. */
 MUST_USE bool archive_job_close(struct archive_job *job);

@@ -17,9 +17,8 @@
 struct caretaker;
 
 /* Borrows both until caretaker_free(). */
-MUST_USE enum status caretaker_new(const struct credentials *credentials,
-                                   struct store_directory *directory,
-                                   struct caretaker **ret_caretaker);
+enum status caretaker_new(const struct credentials *credentials, struct store_directory *directory,
+                          struct caretaker **ret_caretaker);
 void caretaker_free(struct caretaker *caretaker);
 
 /* Repeat the warnings about certificates now. Any thread; does not wait. */

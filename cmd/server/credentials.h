@@ -22,16 +22,15 @@ struct credentials {
  * would, with `checks_hosts` also against its peer URLs.
  *
  * STATUS_INVALID: `ret_problem` says why it fails. */
-MUST_USE enum status credentials_check(const struct settings *settings, bool checks_hosts,
-                                       char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
+enum status credentials_check(const struct settings *settings, bool checks_hosts,
+                              char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 
 /* rpc_probe_certificate() with the rules by which this node connects to its peers. */
-MUST_USE enum status credentials_probe_peer(const struct settings *settings, const char *address,
-                                            char ret_reason[static RPC_PROBLEM_BYTES_MAX]);
+enum status credentials_probe_peer(const struct settings *settings, const char *address,
+                                   char ret_reason[static RPC_PROBLEM_BYTES_MAX]);
 
 /* Loads all credentials and logs any failure. Call credentials_close() even if this fails. */
-MUST_USE enum status credentials_init(struct credentials *credentials,
-                                      const struct settings *settings);
+enum status credentials_init(struct credentials *credentials, const struct settings *settings);
 void credentials_close(struct credentials *credentials);
 
 #endif

@@ -15,8 +15,8 @@ bool protections_verify_peers(const struct settings *settings);
 /* Compares the settings with the protections that the data directory has recorded.
  *
  * STATUS_INVALID  the node had a cluster key, and would now serve without mutual TLS. */
-MUST_USE enum status protections_check_key(const struct settings *settings,
-                                           char ret_error[static SETTINGS_ERROR_BYTES_MAX]);
+enum status protections_check_key(const struct settings *settings,
+                                  char ret_error[static SETTINGS_ERROR_BYTES_MAX]);
 
 /* Records the protections in the data directory. Logs those that it had and that are off now, and
  * lists them in `report`. They stay recorded until the operator removes their files. */

@@ -35,9 +35,9 @@ void auth_configure(struct auth *auth, uint64_t token_s, unsigned bcrypt_cost);
  * private key, logins get such tokens, too. Before anybody logs in.
  *
  * STATUS_INVALID  the file has no such key: `ret_problem` says why, as a static text. */
-MUST_USE enum status auth_use_jwt(struct auth *auth, const char *path, const char **ret_problem);
+enum status auth_use_jwt(struct auth *auth, const char *path, const char **ret_problem);
 /* The same look at the file, and nothing else. */
-MUST_USE enum status auth_check_jwt(const char *path, const char **ret_problem);
+enum status auth_check_jwt(const char *path, const char **ret_problem);
 
 /* How things stand from now on, as the replica reports it. At first authentication is not
  * enabled. */
@@ -86,8 +86,7 @@ MUST_USE bool auth_token_make(struct auth *auth, struct bytes user, int64_t revi
  *
  * STATUS_INVALID      it is no token of this cluster, or has expired: the user has to log in.
  * STATUS_UNAVAILABLE  this member has no signing key yet; another one may have it already. */
-MUST_USE enum status auth_token_read(struct auth *auth, struct bytes token,
-                                     struct auth_login *ret_login);
+enum status auth_token_read(struct auth *auth, struct bytes token, struct auth_login *ret_login);
 
 /* Members tell each other which tokens are in use. auth_uses_take() writes uses that it has not
  * written before, and returns their length. auth_uses_merge() reads that at
@@ -110,8 +109,7 @@ void auth_caller_sign(struct auth *auth, const struct kv_caller *caller,
 #define AUTH_CALLER_SCHEME "Caller "
 
 /* STATUS_INVALID  no member says so now, or the two members do not know the same key yet. */
-MUST_USE enum status auth_caller_read(struct auth *auth, struct bytes text,
-                                      struct auth_login *ret_login);
+enum status auth_caller_read(struct auth *auth, struct bytes text, struct auth_login *ret_login);
 
 /* Compares in a time that depends only on the lengths. */
 bool auth_secrets_are_equal(struct bytes a, struct bytes b);
@@ -163,14 +161,14 @@ void auth_password_hash(const struct auth *auth, const char *password,
                         char ret_hash[static AUTH_HASH_BYTES_MAX]);
 
 /* STATUS_OVERLOAD  too many wait already, of all peers or of this one; done() is not called. */
-MUST_USE enum status auth_password_post(struct auth *auth, struct auth_password *password);
+enum status auth_password_post(struct auth *auth, struct auth_password *password);
 
 /* Read HTTP's header "Authorization": who claims to be whom, and the password, which was not
  * compared yet.
  *
  * STATUS_INVALID  it does not say "Basic", or nobody can have such a name or password. */
-MUST_USE enum status auth_basic_read(const char *header, struct auth_login *ret_login,
-                                     struct auth_password *ret_password);
+enum status auth_basic_read(const char *header, struct auth_login *ret_login,
+                            struct auth_password *ret_password);
 
 /* ---- The audit log --------------------------------------------------------------------------- */
 

@@ -15,8 +15,7 @@ struct auth__rotation {
 };
 
 /* As auth_use_jwt(). */
-MUST_USE enum status auth__jwt_new(const char *path, const char **ret_problem,
-                                   struct auth__jwt **ret_jwt);
+enum status auth__jwt_new(const char *path, const char **ret_problem, struct auth__jwt **ret_jwt);
 void auth__jwt_free(struct auth__jwt *jwt);
 
 /* Whether a text looks like one: three parts with dots between them. */
@@ -24,9 +23,8 @@ bool auth__jwt_is(struct bytes token);
 
 /* STATUS_INVALID  its time is over, the key has not signed it, it names no user, a claim is
  *                 malformed, or it is older than the rotation. */
-MUST_USE enum status auth__jwt_read(const struct auth__jwt *jwt,
-                                    const struct auth__rotation *rotation, struct bytes token,
-                                    uint64_t now_s, struct auth_login *ret_login);
+enum status auth__jwt_read(const struct auth__jwt *jwt, const struct auth__rotation *rotation,
+                           struct bytes token, uint64_t now_s, struct auth_login *ret_login);
 
 /* A token for a user who has logged in. False: the key only verifies, or the name does not fit
  * one. */

@@ -31,9 +31,9 @@ struct backup_archive;
 
 /* Validate the settings, without accessing the store or its credentials.
  * `observer` is copied, and may be NULL. */
-MUST_USE enum status backup_open(const struct backup_location *location,
-                                 const struct backup_observer *observer,
-                                 struct backup_archive **ret_archive, struct failure *failure);
+enum status backup_open(const struct backup_location *location,
+                        const struct backup_observer *observer, struct backup_archive **ret_archive,
+                        struct failure *failure);
 /* Reads the keys again. If they are invalid now, the earlier keys stay in use. */
 void backup_refresh_keys(struct backup_archive *archive, const struct backup_location *location);
 void backup_close(struct backup_archive *archive);
@@ -50,10 +50,10 @@ void backup_refuse_plaintext(struct backup_archive *archive);
 
 /* Check that the store can be used, and that a key decrypts the newest base. In a bucket, this
  * writes, reads, overwrites and deletes one object. A failed delete counts if `deletes` is set. */
-MUST_USE enum status backup_check(struct backup_archive *archive, bool deletes);
+enum status backup_check(struct backup_archive *archive, bool deletes);
 
 /* List one cluster's objects, or all if `cluster_id` is 0. The functions below use the listing. */
-MUST_USE enum status backup_list(struct backup_archive *archive, uint64_t cluster_id);
+enum status backup_list(struct backup_archive *archive, uint64_t cluster_id);
 
 struct backup_point {
     raft_index index;
@@ -77,8 +77,8 @@ raft_index backup_last_index(const struct backup_archive *archive, uint64_t clus
 
 /* A listed cluster's label, from its newest readable manifest. STATUS_NOT_FOUND: it is not known,
  * as 2.2 stored none, or the key is missing. */
-MUST_USE enum status backup_label(struct backup_archive *archive, uint64_t cluster_id,
-                                  char ret_label[NAME_BYTES_MAX]);
+enum status backup_label(struct backup_archive *archive, uint64_t cluster_id,
+                         char ret_label[NAME_BYTES_MAX]);
 
 /* Describes a listed cluster from object names only: no heartbeat, and no label stored by 2.3. */
 struct node_archived backup_describe(const struct backup_archive *archive, uint64_t cluster_id);
@@ -96,15 +96,15 @@ struct backup_survey {
 
 /* Performs the lifecycle's `visit`. It reads even if a write has failed, so `ret_survey` is always
  * set, but may lack clusters after a failure. Discards the result of backup_list(). */
-MUST_USE enum status backup_visit(struct backup_archive *archive, const struct node_visit *visit,
-                                  struct backup_survey *ret_survey);
+enum status backup_visit(struct backup_archive *archive, const struct node_visit *visit,
+                         struct backup_survey *ret_survey);
 
 /* Withdraws the listed seal of this rank. STATUS_NOT_FOUND: there is none. STATUS_PRECONDITION: the
  * archive holds the cluster that was restored with it. */
-MUST_USE enum status backup_unseal(struct backup_archive *archive, uint64_t rank);
+enum status backup_unseal(struct backup_archive *archive, uint64_t rank);
 
 /* Lets a standby restore a listed cluster, until that cluster next writes to the archive. */
-MUST_USE enum status backup_allow_failover(struct backup_archive *archive, uint64_t cluster_id);
+enum status backup_allow_failover(struct backup_archive *archive, uint64_t cluster_id);
 
 struct backup_totals {
     uint64_t objects;
@@ -116,7 +116,7 @@ struct backup_totals backup_totals(const struct backup_archive *archive);
 
 /* Read every object, replay every span and compare the state hashes. Each fault is a warning, and
  * the result is then STATUS_CORRUPT. Afterwards the spans leave out what is corrupt. */
-MUST_USE enum status backup_verify(struct backup_archive *archive);
+enum status backup_verify(struct backup_archive *archive);
 
 struct backup_history_query {
     struct bytes key;
@@ -126,8 +126,8 @@ struct backup_history_query {
 
 /* Visit each version and deletion of a key in the listed cluster, the oldest first.
  * STATUS_CORRUPT: some may be missing, and warnings have said why. */
-MUST_USE enum status backup_history(struct backup_archive *archive,
-                                    const struct backup_history_query *query);
+enum status backup_history(struct backup_archive *archive,
+                           const struct backup_history_query *query);
 
 struct backup_target {
     uint64_t cluster_id;               /* 0: the archive's only cluster */
@@ -140,9 +140,8 @@ struct backup_target {
 
 /* Build the state at the target, or else the newest one. Never stops short silently. The caller
  * reads or installs `ret_restore`, and frees it. `ret_at_ms` is the time of its last entry. */
-MUST_USE enum status backup_replay(struct backup_archive *archive,
-                                   const struct backup_target *target,
-                                   struct store_restore **ret_restore, uint64_t *ret_at_ms);
+enum status backup_replay(struct backup_archive *archive, const struct backup_target *target,
+                          struct store_restore **ret_restore, uint64_t *ret_at_ms);
 
 /* The revocations, users and roles at the newest point of a cluster, and of those restored from
  * it. */
@@ -150,20 +149,19 @@ struct backup_decisions;
 
 /* Call it before backup_replay(), as it uses the target's directory for space. What cannot be read
  * is a warning. `*decisions` starts as NULL, and the caller frees it even after a failure. */
-MUST_USE enum status backup_decisions_read(struct backup_archive *archive,
-                                           const struct backup_target *target,
-                                           struct backup_decisions **decisions);
+enum status backup_decisions_read(struct backup_archive *archive,
+                                  const struct backup_target *target,
+                                  struct backup_decisions **decisions);
 /* Adds the revocations to `restore`, and warns of each user and role that is rolled back. */
-MUST_USE enum status backup_decisions_apply(struct backup_archive *archive,
-                                            struct backup_decisions *decisions,
-                                            struct store_restore *restore);
+enum status backup_decisions_apply(struct backup_archive *archive,
+                                   struct backup_decisions *decisions,
+                                   struct store_restore *restore);
 void backup_decisions_free(struct backup_decisions *decisions);
 
 /* Apply the segments that follow the state in `restore`, as far as they lead. An unreadable one is
  * a warning: compare the state with backup_last_index() afterwards. `visit` sees each entry
  * first. STATUS_UNAVAILABLE: the store has failed, and `restore` can still be used. */
-MUST_USE enum status backup_continue(struct backup_archive *archive, uint64_t cluster_id,
-                                     struct store_restore *restore, kv_entry_visit *visit,
-                                     void *context);
+enum status backup_continue(struct backup_archive *archive, uint64_t cluster_id,
+                            struct store_restore *restore, kv_entry_visit *visit, void *context);
 
 #endif

@@ -12,9 +12,8 @@ struct backup_changes_query {
 
 /* Visit the changes of the listed cluster in order. The archive had every revision from
  * `ret_first` to before `ret_next`; changes after a gap are visited too. */
-MUST_USE enum status backup_changes(struct backup_archive *archive,
-                                    const struct backup_changes_query *query, int64_t *ret_first,
-                                    int64_t *ret_next);
+enum status backup_changes(struct backup_archive *archive, const struct backup_changes_query *query,
+                           int64_t *ret_first, int64_t *ret_next);
 
 /* The revisions that a replay from one base reaches before the next base. */
 struct backup_window {

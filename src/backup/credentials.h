@@ -14,9 +14,8 @@ struct backup_session {
 };
 
 /* Make `session->credentials` current. STATUS_UNAVAILABLE: another attempt may succeed. */
-MUST_USE enum status backup__refresh(struct backup_session *session, struct backup_http *http,
-                                     const char *region, uint64_t stall_ms,
-                                     struct failure *failure);
+enum status backup__refresh(struct backup_session *session, struct backup_http *http,
+                            const char *region, uint64_t stall_ms, struct failure *failure);
 
 /* Parses a container endpoint's JSON, which has the same field names as the XML of STS. */
 bool backup__parse_json(struct bytes text, struct backup_s3_document *document);

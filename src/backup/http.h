@@ -41,9 +41,8 @@ struct backup_http *backup__http_new(const char *ca_file, const atomic_bool *is_
 void backup__http_free(struct backup_http *http);
 
 /* STATUS_UNAVAILABLE: no response has come. STATUS_IO: the server's certificate is refused. */
-MUST_USE enum status backup__http_send(struct backup_http *http,
-                                       const struct backup_request *request,
-                                       struct backup_response *response, struct failure *failure);
+enum status backup__http_send(struct backup_http *http, const struct backup_request *request,
+                              struct backup_response *response, struct failure *failure);
 
 /* A request without a body that runs in the background. It advances whenever a call on the same
  * `http` waits. It fails if its response is longer than `bytes_max`. */

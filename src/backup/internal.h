@@ -46,15 +46,15 @@ struct backup_archive {
 /* ---- Objects (archive.c) ------------------------------------------------------------------- */
 
 /* Reads an object into a->content. STATUS_NOT_FOUND: missing. STATUS_CORRUPT: undecodable. */
-MUST_USE enum status backup__read(struct backup_archive *a, struct backup_object *object);
+enum status backup__read(struct backup_archive *a, struct backup_object *object);
 /* The same, and reads ahead (read_ahead.c): the next parts of the same base, or the next segments
  * up to `last_index`. */
-MUST_USE enum status backup__read_in_order(struct backup_archive *a, struct backup_object *object,
-                                           raft_index last_index);
-MUST_USE enum status backup__write(struct backup_archive *a, const struct backup_object *object,
-                                   struct bytes content);
-MUST_USE enum status backup__write_note(struct backup_archive *a, const struct backup_object *note);
-MUST_USE enum status backup__remove(struct backup_archive *a, const struct backup_object *object);
+enum status backup__read_in_order(struct backup_archive *a, struct backup_object *object,
+                                  raft_index last_index);
+enum status backup__write(struct backup_archive *a, const struct backup_object *object,
+                          struct bytes content);
+enum status backup__write_note(struct backup_archive *a, const struct backup_object *note);
+enum status backup__remove(struct backup_archive *a, const struct backup_object *object);
 
 /* Whether a status means that one object is missing or corrupt, and not that the store failed. */
 static inline bool backup__is_fault(enum status status) {
@@ -72,9 +72,9 @@ void backup__release(struct backup_archive *a);
 /* ---- The listing (catalog.c) --------------------------------------------------------------- */
 
 /* As backup_list(), but only the manifests. */
-MUST_USE enum status backup__list_bases(struct backup_archive *a, uint64_t cluster_id);
-MUST_USE enum status backup__list_seals(struct backup_archive *a, uint64_t cluster_id);
-MUST_USE enum status backup__list_facts(struct backup_archive *a, uint64_t cluster_id);
+enum status backup__list_bases(struct backup_archive *a, uint64_t cluster_id);
+enum status backup__list_seals(struct backup_archive *a, uint64_t cluster_id);
+enum status backup__list_facts(struct backup_archive *a, uint64_t cluster_id);
 
 /* Returns the listing's entry for `object`, or NULL. */
 const struct backup_object *backup__find(const struct backup_archive *a,
@@ -105,22 +105,20 @@ struct backup_manifest {
     bool is_current; /* set on read: the manifest matches this release and encryption key */
 };
 
-MUST_USE enum status backup__write_manifest(struct backup_archive *a,
-                                            const struct backup_object *base,
-                                            const struct backup_manifest *manifest);
+enum status backup__write_manifest(struct backup_archive *a, const struct backup_object *base,
+                                   const struct backup_manifest *manifest);
 /* The statuses are those of backup__read(). */
-MUST_USE enum status backup__read_manifest(struct backup_archive *a, struct backup_object *base,
-                                           struct backup_manifest *ret_manifest);
+enum status backup__read_manifest(struct backup_archive *a, struct backup_object *base,
+                                  struct backup_manifest *ret_manifest);
 
 /* ---- The lineage (lineage.c) ---------------------------------------------------------------- */
 
 /* Whether the listing has the withdrawal of the seal with which a cluster was restored. */
 bool backup__is_overruled(const struct backup_archive *a, const struct node_source *source);
-MUST_USE enum status backup__write_seal(struct backup_archive *a, struct node_seal seal,
-                                        bool is_withdrawn);
+enum status backup__write_seal(struct backup_archive *a, struct node_seal seal, bool is_withdrawn);
 /* Write the notes that record `facts`, unless the cluster's listing has them already. */
-MUST_USE enum status backup__state_facts(struct backup_archive *a, uint64_t cluster_id,
-                                         const struct node_facts *facts);
+enum status backup__state_facts(struct backup_archive *a, uint64_t cluster_id,
+                                const struct node_facts *facts);
 
 /* ---- Bases (base.c) ------------------------------------------------------------------------ */
 
@@ -128,23 +126,23 @@ struct backup_object backup__part_of(const struct backup_object *base, uint64_t 
 int64_t backup__revision_of(const struct store_snapshot_info *info);
 
 /* Load `base` into `restore`. The statuses include those of backup__read(). */
-MUST_USE enum status backup__load_base(struct backup_archive *a, struct backup_object *base,
-                                       struct store_restore *restore);
-MUST_USE enum status backup__check_base(struct backup_archive *a, struct backup_object *base);
+enum status backup__load_base(struct backup_archive *a, struct backup_object *base,
+                              struct store_restore *restore);
+enum status backup__check_base(struct backup_archive *a, struct backup_object *base);
 
 /* ---- Verifying (verify.c) ------------------------------------------------------------------ */
 
 /* Read the listed segments after `*verified`, without applying them, and advance `*verified`.
  * STATUS_NOT_FOUND or STATUS_CORRUPT: the readable segments do not reach `last_index`. */
-MUST_USE enum status backup__read_back(struct backup_archive *a, struct backup_point *verified,
-                                       raft_index last_index);
+enum status backup__read_back(struct backup_archive *a, struct backup_point *verified,
+                              raft_index last_index);
 
 /* ---- Deleting (prune.c) -------------------------------------------------------------------- */
 
 /* Both use a listing of one cluster and invalidate it. An interruption at any point is safe.
  * `writer` is the caller's tag. Pruning keeps all that follows the logged time `expired_ms`. */
-MUST_USE enum status backup__prune(struct backup_archive *a, uint64_t expired_ms, uint32_t writer);
-MUST_USE enum status backup__merge(struct backup_archive *a, uint32_t writer);
+enum status backup__prune(struct backup_archive *a, uint64_t expired_ms, uint32_t writer);
+enum status backup__merge(struct backup_archive *a, uint32_t writer);
 
 /* Delete the parts of a base that will get no manifest. Pruning deletes any that remain. */
 void backup__discard_parts(struct backup_archive *a, const struct backup_object *base);

@@ -34,24 +34,24 @@ static inline const struct kv_meta *backup__meta_of(const struct backup_replay *
 enum status backup__tolerate(struct backup_replay *r, enum status status);
 
 /* Selects the target's cluster, or the archive's only cluster if the target names none. */
-MUST_USE enum status backup__choose_cluster(struct backup_replay *r);
+enum status backup__choose_cluster(struct backup_replay *r);
 
 /* The base from which the target is replayed; NULL: none. */
 struct backup_object *backup__choose_base(const struct backup_replay *r);
 
-MUST_USE enum status backup__start_from(struct backup_replay *r, struct backup_object *base);
+enum status backup__start_from(struct backup_replay *r, struct backup_object *base);
 
 /* Applies segments up to the target, and may list again. STATUS_NOT_FOUND: there is a gap. */
-MUST_USE enum status backup__apply_segments(struct backup_replay *r);
+enum status backup__apply_segments(struct backup_replay *r);
 
 /* Loads the best base and applies its segments. After a gap, `restore` holds what was reached. */
-MUST_USE enum status backup__replay_to_target(struct backup_replay *r);
+enum status backup__replay_to_target(struct backup_replay *r);
 
 /* After STATUS_DISK_FULL in the target's directory, once the unfinished state is freed. That state
  * had received `loaded_bytes` of the content that the target needs. */
 void backup__explain_full_disk(const struct backup_replay *r, uint64_t loaded_bytes);
 
 /* Replays every listed span from its first base, and counts faults in `fault_count`. */
-MUST_USE enum status backup__replay_spans(struct backup_replay *r);
+enum status backup__replay_spans(struct backup_replay *r);
 
 #endif

@@ -4,8 +4,8 @@
 
 #include "backup/format.h"
 
-MUST_USE enum status backup__read_keys(const struct backup_location *location,
-                                       struct backup_keys *ret_keys, struct failure *failure);
+enum status backup__read_keys(const struct backup_location *location, struct backup_keys *ret_keys,
+                              struct failure *failure);
 
 #define BACKUP_VALUE_BYTES_MAX ((size_t)8192) /* session tokens are long */
 
@@ -19,11 +19,11 @@ struct backup_bucket {
 };
 
 /* `path` is "bucket/prefix". */
-MUST_USE enum status backup__read_bucket(const char *path, struct backup_bucket *ret_bucket,
-                                         struct failure *failure);
+enum status backup__read_bucket(const char *path, struct backup_bucket *ret_bucket,
+                                struct failure *failure);
 
-MUST_USE enum status backup__read_sse(const struct backup_location *location,
-                                      struct backup_bucket *bucket, struct failure *failure);
+enum status backup__read_sse(const struct backup_location *location, struct backup_bucket *bucket,
+                             struct failure *failure);
 
 struct backup_credentials {
     char key_id[BACKUP_VALUE_BYTES_MAX];
@@ -42,9 +42,7 @@ struct backup_issuer {
 
 /* Sets the credentials or their issuer from the first source that the environment names: keys, a
  * profile in the credentials file, a web identity, or a container's endpoint. Uses no network. */
-MUST_USE enum status backup__read_credentials(const char *region,
-                                              struct backup_credentials *ret_credentials,
-                                              struct backup_issuer *ret_issuer,
-                                              struct failure *failure);
+enum status backup__read_credentials(const char *region, struct backup_credentials *ret_credentials,
+                                     struct backup_issuer *ret_issuer, struct failure *failure);
 
 #endif

@@ -42,9 +42,9 @@ struct backup_storage {
 };
 
 /* `path` is what follows the URL's scheme. */
-MUST_USE enum status backup__directory_new(const char *path, struct failure *failure,
-                                           struct backup_storage **ret_storage);
-MUST_USE enum status backup__s3_new(const char *path, const struct backup_location *location,
-                                    struct failure *failure, struct backup_storage **ret_storage);
+enum status backup__directory_new(const char *path, struct failure *failure,
+                                  struct backup_storage **ret_storage);
+enum status backup__s3_new(const char *path, const struct backup_location *location,
+                           struct failure *failure, struct backup_storage **ret_storage);
 
 #endif

@@ -26,8 +26,8 @@ struct backup_uploader_config {
 struct backup_uploader;
 
 /* Logs a failure. */
-MUST_USE enum status backup_uploader_new(const struct backup_uploader_config *config,
-                                         struct backup_uploader **ret_uploader);
+enum status backup_uploader_new(const struct backup_uploader_config *config,
+                                struct backup_uploader **ret_uploader);
 
 /* Tries for a few seconds to upload the remaining entries. */
 void backup_uploader_free(struct backup_uploader *uploader);

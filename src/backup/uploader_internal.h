@@ -167,8 +167,8 @@ bool backup__wait(struct backup_uploader *u, const struct backup_task *task);
 void backup__finish(struct backup_uploader *u, struct backup_task *task, enum status status,
                     uint64_t backoff_ms_max);
 
-MUST_USE enum status backup__read_log(struct backup_uploader *u, raft_index first, raft_index last,
-                                      kv_entry_visit *visit, void *context);
+enum status backup__read_log(struct backup_uploader *u, raft_index first, raft_index last,
+                             kv_entry_visit *visit, void *context);
 
 /* Under the mutex: the age of the oldest applied entry that cannot be restored, and whether that
  * breaks the promise of 2 s. */
@@ -183,26 +183,25 @@ void backup__watch_wall_clock(struct backup_uploader *u);
 void backup__start_span(struct backup_uploader *u, raft_index index_max, bool is_gap);
 
 /* After a failure, the earlier keys stay in use. */
-MUST_USE enum status backup__reload_keys(struct backup_uploader *u, struct failure *failure);
+enum status backup__reload_keys(struct backup_uploader *u, struct failure *failure);
 bool backup__is_check_due(const struct backup_uploader *u, const struct backup_shared *seen);
 
 /* Compare the archive with this member's view of it, and allow or forbid uploads. A leader keeps
  * the list of objects in `u->bases.archive`. STATUS_STALE: the list lacks a recent base backup. */
-MUST_USE enum status backup__check(struct backup_uploader *u, const struct backup_shared *seen);
+enum status backup__check(struct backup_uploader *u, const struct backup_shared *seen);
 
 /* Checks the leader's listing for a copy of this cluster that writes to the same archive. Once the
  * original has proof that the other is the copy, it voids the copy's objects.
  *
  * STATUS_PRECONDITION  this cluster must not upload.
  * STATUS_BUSY          a copy was found, but this cluster keeps uploading. */
-MUST_USE enum status backup__check_rivals(struct backup_uploader *u,
-                                          const struct backup_shared *seen);
+enum status backup__check_rivals(struct backup_uploader *u, const struct backup_shared *seen);
 /* Write this cluster's claim, unless the listing has it. */
-MUST_USE enum status backup__claim(struct backup_uploader *u, const struct backup_shared *seen);
+enum status backup__claim(struct backup_uploader *u, const struct backup_shared *seen);
 
 /* Upload the flushed state as the parts of `base`, which has its cluster and ID, and fill in the
  * rest. `base->first` counts the parts, also after a failure. */
-MUST_USE enum status backup__upload_parts(struct backup_uploader *u, struct backup_object *base);
+enum status backup__upload_parts(struct backup_uploader *u, struct backup_object *base);
 
 void *backup__run_segments(void *uploader);
 void *backup__run_bases(void *uploader);

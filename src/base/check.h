@@ -10,7 +10,7 @@ _Noreturn void check_failed(const char *condition, const char *file, int line);
 
 #define CHECK(condition) ((condition) ? (void)0 : check_failed(#condition, __FILE__, __LINE__))
 
-/* The caller must use the result. To ignore it, write `(void)` and the reason. */
+/* The caller must use the result. An `enum status` needs no such mark. */
 #define MUST_USE __attribute__((warn_unused_result))
 
 #endif

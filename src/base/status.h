@@ -2,7 +2,9 @@
 #ifndef PHALANX_STATUS_H
 #define PHALANX_STATUS_H
 
-enum status {
+/* A caller must use every status. To ignore one, write `(void)` and the reason. */
+/* clang-format off */
+enum [[nodiscard]] status {
     STATUS_OK,
     STATUS_INVALID,      /* the argument is not allowed */
     STATUS_NOT_FOUND,    /* no such thing */
@@ -22,6 +24,7 @@ enum status {
     STATUS_UNSUPPORTED,  /* an unknown version or method */
     STATUS_COUNT,
 };
+/* clang-format on */
 
 /* A short identifier for logs, such as "disk_full". */
 const char *status_name(enum status status);

@@ -199,7 +199,7 @@ struct bootstrap;
  * STATUS_CORRUPT      `record` is not a record, or another identity's.
  * STATUS_UNSUPPORTED  `record` is of a later version.
  * STATUS_NO_MEMORY    no memory left. */
-MUST_USE enum status bootstrap_new(const struct bootstrap_config *config, struct bootstrap **ret_f);
+enum status bootstrap_new(const struct bootstrap_config *config, struct bootstrap **ret_f);
 void bootstrap_free(struct bootstrap *f);
 
 /* Hand one event to the state machine. Borrows `event` for the call.
@@ -209,7 +209,7 @@ void bootstrap_free(struct bootstrap *f);
  * STATUS_STALE        a record number that was not handed out; nothing changed.
  * STATUS_OVERLOAD     the table of nodes is full, and all are reachable; nothing changed.
  * STATUS_BUSY, STATUS_PRECONDITION   see the events; nothing changed. */
-MUST_USE enum status bootstrap_step(struct bootstrap *f, const struct bootstrap_event *event);
+enum status bootstrap_step(struct bootstrap *f, const struct bootstrap_event *event);
 
 /* The outputs. Calling it again without bootstrap_advance() gives the same. A message is held back
  * until the record from which it follows is durable. */

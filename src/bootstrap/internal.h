@@ -214,7 +214,7 @@ struct bootstrap_candidates {
         const char *name;
     } list[BOOTSTRAP_NODES_MAX + 1];
 };
-MUST_USE enum status bootstrap__connected(struct bootstrap *f, const struct bootstrap_node *node);
+enum status bootstrap__connected(struct bootstrap *f, const struct bootstrap_node *node);
 void bootstrap__disconnected(struct bootstrap *f, raft_id id);
 void bootstrap__candidates(const struct bootstrap *f, struct bootstrap_candidates *ret_candidates);
 /* Whether a member counts as wiped: it has been silent for long, counted from `since_ms` at the
@@ -240,8 +240,8 @@ void bootstrap__refused(struct bootstrap *f, raft_id from, const struct bootstra
 
 /* ---- answer.c ---- */
 /* Handles any valid message from another node. */
-MUST_USE enum status bootstrap__receive(struct bootstrap *f, raft_id from,
-                                        const struct bootstrap_content *content);
+enum status bootstrap__receive(struct bootstrap *f, raft_id from,
+                               const struct bootstrap_content *content);
 
 /* ---- ballot.c ---- */
 /* All members have accepted: the proposer begins ballot 0. */
@@ -267,7 +267,7 @@ void bootstrap__ask(struct bootstrap *f);
 void bootstrap__ask_others(struct bootstrap *f);
 /* Let go of the held proposal if too many members were wiped or have left for a majority. */
 void bootstrap__count_gone(struct bootstrap *f);
-MUST_USE enum status bootstrap__reset(struct bootstrap *f);
+enum status bootstrap__reset(struct bootstrap *f);
 void bootstrap__recv_started(struct bootstrap *f, const struct bootstrap_content *c);
 void bootstrap__recv_dead(struct bootstrap *f, const struct bootstrap_content *c);
 void bootstrap__recv_left(struct bootstrap *f, raft_id from);
@@ -287,11 +287,10 @@ bool bootstrap__configuration_is_sound(const struct raft_configuration *configur
 size_t bootstrap__content_encode(const struct bootstrap_content *content,
                                  uint8_t data[static BOOTSTRAP_MESSAGE_BYTES_MAX]);
 /* STATUS_INVALID, STATUS_UNSUPPORTED: as for bootstrap_step(). */
-MUST_USE enum status bootstrap__content_decode(struct bytes bytes,
-                                               struct bootstrap_content *ret_content);
+enum status bootstrap__content_decode(struct bytes bytes, struct bootstrap_content *ret_content);
 size_t bootstrap__state_encode(const struct bootstrap_state *state,
                                uint8_t data[static BOOTSTRAP_RECORD_BYTES_MAX]);
 /* STATUS_CORRUPT, STATUS_UNSUPPORTED: as for bootstrap_new(). */
-MUST_USE enum status bootstrap__state_decode(struct bytes bytes, struct bootstrap_state *ret_state);
+enum status bootstrap__state_decode(struct bytes bytes, struct bootstrap_state *ret_state);
 
 #endif

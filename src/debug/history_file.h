@@ -25,7 +25,6 @@ void history_file_close(struct history_file *file);
 void history_file_load(struct history_file *file, struct series *series);
 
 /* Write a piece to its place, in a new file if there is none. */
-MUST_USE enum status history_file_write(struct history_file *file,
-                                        const struct series_piece *piece);
+enum status history_file_write(struct history_file *file, const struct series_piece *piece);
 
 #endif

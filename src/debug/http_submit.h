@@ -19,8 +19,8 @@ void http_submissions_free(struct http_submissions *submissions);
  *
  * STATUS_INVALID   `head` is not the head of a GET or HEAD request.
  * STATUS_OVERLOAD  too many requests are waiting. */
-MUST_USE enum status http_submit(struct http_submissions *submissions, struct bytes head,
-                                 const char *authorization, const struct node_viewer *viewer,
-                                 http_done *done, void *asker);
+enum status http_submit(struct http_submissions *submissions, struct bytes head,
+                        const char *authorization, const struct node_viewer *viewer,
+                        http_done *done, void *asker);
 
 #endif

@@ -35,17 +35,17 @@ struct etcd_database {
 };
 
 /* Borrows `file` for as long as the database is used. */
-MUST_USE enum status etcd_database_open(struct bytes file, struct etcd_database *ret_database,
-                                        struct failure *failure);
+enum status etcd_database_open(struct bytes file, struct etcd_database *ret_database,
+                               struct failure *failure);
 
 /* Visit the stored name and URLs, as a JSON object, of each member in `database->members`. */
 typedef enum status etcd_member_visit(void *context, uint64_t id, struct bytes json);
-MUST_USE enum status etcd_database_each_member(const struct etcd_database *database,
-                                               etcd_member_visit *visit, void *context);
+enum status etcd_database_each_member(const struct etcd_database *database,
+                                      etcd_member_visit *visit, void *context);
 
 /* Compare the checksum, if there is one. `progress` receives what was read. */
-MUST_USE enum status etcd_database_verify(const struct etcd_database *database, kv_sink *progress,
-                                          void *context, struct failure *failure);
+enum status etcd_database_verify(const struct etcd_database *database, kv_sink *progress,
+                                 void *context, struct failure *failure);
 
 /* The destination of a load: an empty state machine, and callbacks into its underlying storage. */
 struct etcd_target {
@@ -58,14 +58,14 @@ struct etcd_target {
 };
 
 /* Load the history, the revision, leases, users, roles and alarms. */
-MUST_USE enum status etcd_database_load(const struct etcd_database *database,
-                                        const struct etcd_target *target, struct failure *failure);
+enum status etcd_database_load(const struct etcd_database *database,
+                               const struct etcd_target *target, struct failure *failure);
 
 /* Internal: record a member's URLs (empty `json`: removed). False if another member has them. */
 bool etcd__urls_take(struct etcd_urls *urls, uint64_t id, struct bytes json);
 /* Internal: visit each record of a bucket. A missing bucket is treated as empty. */
-MUST_USE enum status etcd__bucket_each(const struct etcd_database *database, const char *name,
-                                       bolt_visit *visit, void *context, struct failure *failure);
+enum status etcd__bucket_each(const struct etcd_database *database, const char *name,
+                              bolt_visit *visit, void *context, struct failure *failure);
 /* Internal: decode a revision in etcd's storage format. Returns false if it is invalid. */
 bool etcd__revision_decode(struct bytes bytes, struct kv_loaded_version *version);
 

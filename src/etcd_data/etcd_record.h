@@ -14,11 +14,11 @@ typedef enum status kv_etcd_visit(void *context, const char *bucket, struct byte
 /* Translate a record of a snapshot, into none or several of etcd's. Their buckets come in the
  * order of kv_etcd_buckets, and their keys in order, if those of the snapshot do. Uses the
  * arena, which the caller clears. STATUS_CORRUPT, STATUS_NO_MEMORY, or what `visit` returned. */
-MUST_USE enum status kv_etcd_record(struct bytes key, struct bytes record, struct arena *arena,
-                                    kv_etcd_visit *visit, void *context);
+enum status kv_etcd_record(struct bytes key, struct bytes record, struct arena *arena,
+                           kv_etcd_visit *visit, void *context);
 
 /* The same for the meta, which comes last. */
-MUST_USE enum status kv_etcd_meta(const struct kv_meta *meta, kv_etcd_visit *visit, void *context);
+enum status kv_etcd_meta(const struct kv_meta *meta, kv_etcd_visit *visit, void *context);
 
 #define KV_ETCD_BUCKETS 6
 extern const char *const kv_etcd_buckets[KV_ETCD_BUCKETS];

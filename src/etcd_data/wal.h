@@ -38,8 +38,8 @@ struct etcd_wal {
 
 /* Read the next file, which is borrowed until the WAL is closed. Only the last one may end in an
  * interrupted write. After STATUS_CORRUPT the WAL has what came before the corruption. */
-MUST_USE enum status etcd_wal_read(struct etcd_wal *wal, struct bytes file, bool is_last,
-                                   struct failure *failure);
+enum status etcd_wal_read(struct etcd_wal *wal, struct bytes file, bool is_last,
+                          struct failure *failure);
 void etcd_wal_close(struct etcd_wal *wal);
 
 /* Replace the database's members with Raft's: those of the last snapshot, updated by the applied
@@ -55,7 +55,7 @@ struct node_conversion etcd_wal_members(const struct etcd_wal *wal,
 
 /* Give the entry the effect that it has in etcd. Requests that etcd denied are in the log too, and
  * have none. STATUS_UNSUPPORTED: the effect cannot be reproduced exactly. */
-MUST_USE enum status etcd_entry_apply(const struct etcd_entry *entry,
-                                      const struct etcd_target *target, struct failure *failure);
+enum status etcd_entry_apply(const struct etcd_entry *entry, const struct etcd_target *target,
+                             struct failure *failure);
 
 #endif

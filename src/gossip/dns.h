@@ -39,7 +39,7 @@ struct dns_config {
 struct dns;
 
 /* Starts at once. STATUS_INVALID: `name_servers` is malformed. */
-MUST_USE enum status dns_new(const struct dns_config *config, struct dns **ret_dns);
+enum status dns_new(const struct dns_config *config, struct dns **ret_dns);
 /* The first name whose last look-up failed, and why. False: none did. Any thread. */
 bool dns_failure(struct dns *dns, const char **ret_name, const char **ret_reason);
 /* Stops and joins the thread, without waiting for open queries. */

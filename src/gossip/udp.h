@@ -24,7 +24,7 @@ struct udp;
 
 /* Bind the socket. STATUS_BUSY: all these ports are taken. STATUS_INVALID: `ip` is no address, or
  * not one of this machine. STATUS_IO: no socket; errno says why. */
-MUST_USE enum status udp_new(const struct udp_config *config, struct udp **ret_udp);
+enum status udp_new(const struct udp_config *config, struct udp **ret_udp);
 /* Begin to receive. */
 void udp_start(struct udp *udp);
 /* Stops and joins the thread, without delay. */

@@ -14,9 +14,9 @@
 bool kv__alarm_refuses(const struct kv_machine *m, const struct kv_request *request,
                        struct kv_response *response);
 
-MUST_USE enum status kv__alarm_set(struct kv_machine *m, const struct kv_request *request,
-                                   struct kv_response *response);
-MUST_USE enum status kv__alarm_list(struct kv_machine *m, const struct kv_request *request,
-                                    struct kv_response *response);
+enum status kv__alarm_set(struct kv_machine *m, const struct kv_request *request,
+                          struct kv_response *response);
+enum status kv__alarm_list(struct kv_machine *m, const struct kv_request *request,
+                           struct kv_response *response);
 
 #endif

@@ -31,28 +31,24 @@ struct kv_role {
 
 /* From their sealed records. The lists have space for one more element. STATUS_CORRUPT,
  * STATUS_NO_MEMORY. */
-MUST_USE enum status kv__auth_decode(struct bytes record, struct kv_auth_status *ret_auth);
-MUST_USE enum status kv__user_decode(struct bytes record, struct arena *arena,
-                                     struct kv_user *ret_user);
-MUST_USE enum status kv__role_decode(struct bytes record, struct arena *arena,
-                                     struct kv_role *ret_role);
+enum status kv__auth_decode(struct bytes record, struct kv_auth_status *ret_auth);
+enum status kv__user_decode(struct bytes record, struct arena *arena, struct kv_user *ret_user);
+enum status kv__role_decode(struct bytes record, struct arena *arena, struct kv_role *ret_role);
 
 /* STATUS_NOT_FOUND: there is none of this name. */
-MUST_USE enum status kv__user_find(struct kv_machine *m, struct bytes name,
-                                   struct kv_user *ret_user);
-MUST_USE enum status kv__role_find(struct kv_machine *m, struct bytes name,
-                                   struct kv_role *ret_role);
+enum status kv__user_find(struct kv_machine *m, struct bytes name, struct kv_user *ret_user);
+enum status kv__role_find(struct kv_machine *m, struct bytes name, struct kv_role *ret_role);
 
 /* Write m->auth, a user or a role. STATUS_STALE: it is too large, as `response` says. */
-MUST_USE enum status kv__auth_save(struct kv_machine *m, struct kv_response *response);
-MUST_USE enum status kv__user_save(struct kv_machine *m, struct bytes name,
-                                   const struct kv_user *user, struct kv_response *response);
-MUST_USE enum status kv__role_save(struct kv_machine *m, struct bytes name,
-                                   const struct kv_role *role, struct kv_response *response);
+enum status kv__auth_save(struct kv_machine *m, struct kv_response *response);
+enum status kv__user_save(struct kv_machine *m, struct bytes name, const struct kv_user *user,
+                          struct kv_response *response);
+enum status kv__role_save(struct kv_machine *m, struct bytes name, const struct kv_role *role,
+                          struct kv_response *response);
 
 /* Visits the names of KV_AUTH_USERS or KV_AUTH_ROLES in order. */
-MUST_USE enum status kv__auth_each_name(struct kv_machine *m, enum kv_auth_read_kind list,
-                                        kv_key_visit *visit, void *context);
+enum status kv__auth_each_name(struct kv_machine *m, enum kv_auth_read_kind list,
+                               kv_key_visit *visit, void *context);
 
 bool kv__user_has_role(const struct kv_user *user, struct bytes role);
 
@@ -61,8 +57,8 @@ static inline struct bytes kv__root(void) {
     return bytes_of_text("root");
 }
 
-MUST_USE enum status kv__auth_change(struct kv_machine *m, const struct kv_auth_request *change,
-                                     struct kv_response *response);
+enum status kv__auth_change(struct kv_machine *m, const struct kv_auth_request *change,
+                            struct kv_response *response);
 void kv__auth_read(struct kv_machine *m, const struct kv_auth_request *read,
                    struct kv_response *response);
 

@@ -21,18 +21,18 @@ static inline void kv__changes_end(struct kv_machine *m, const struct kv_changes
 }
 
 /* Set a key. Its lease exists, and the key too if the put keeps anything of it. */
-MUST_USE enum status kv__change_put(struct kv_machine *m, struct kv_changes *changes,
-                                    const struct kv_put *put);
+enum status kv__change_put(struct kv_machine *m, struct kv_changes *changes,
+                           const struct kv_put *put);
 
 /* Delete a key that exists; `slot` is its place in KV_TABLE_KEY. */
-MUST_USE enum status kv__change_delete(struct kv_machine *m, struct kv_changes *changes,
-                                       struct bytes key, const struct kv_slot *slot);
+enum status kv__change_delete(struct kv_machine *m, struct kv_changes *changes, struct bytes key,
+                              const struct kv_slot *slot);
 
 /* The same for a key that may exist. */
-MUST_USE enum status kv__change_delete_key(struct kv_machine *m, struct kv_changes *changes,
-                                           struct bytes key, bool *ret_was_there);
+enum status kv__change_delete_key(struct kv_machine *m, struct kv_changes *changes,
+                                  struct bytes key, bool *ret_was_there);
 
 /* Whether one more long key fits beside those that begin like it. */
-MUST_USE enum status kv__change_fits(struct kv_machine *m, struct bytes key, bool *ret_fits);
+enum status kv__change_fits(struct kv_machine *m, struct bytes key, bool *ret_fits);
 
 #endif

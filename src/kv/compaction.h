@@ -12,11 +12,11 @@
 #include "kv/machine.h"
 
 /* `request->revision` becomes the oldest revision that can be read. */
-MUST_USE enum status kv__compact(struct kv_machine *m, const struct kv_request *request,
-                                 struct kv_response *response);
+enum status kv__compact(struct kv_machine *m, const struct kv_request *request,
+                        struct kv_response *response);
 
 /* Ends the sweep, or continues it by at least one version and at most `*steps`, which it counts
  * down. How many one call takes differs between replicas. */
-MUST_USE enum status kv__sweep(struct kv_machine *m, uint64_t *steps);
+enum status kv__sweep(struct kv_machine *m, uint64_t *steps);
 
 #endif

@@ -18,18 +18,17 @@
 #define KV_LEASE_TTL_S_MAX INT64_C(9000000000)
 
 /* A lease from its sealed record. STATUS_CORRUPT. */
-MUST_USE enum status kv__lease_decode(struct bytes key, struct bytes record,
-                                      struct kv_lease *ret_lease);
+enum status kv__lease_decode(struct bytes key, struct bytes record, struct kv_lease *ret_lease);
 
 /* STATUS_NOT_FOUND: there is no such lease. */
-MUST_USE enum status kv__lease_find(struct kv_machine *m, int64_t id, struct kv_lease *ret_lease);
+enum status kv__lease_find(struct kv_machine *m, int64_t id, struct kv_lease *ret_lease);
 
 /* Visits the keys of a lease in the order in which they were attached, from `*next` on, which it
  * advances. The visitor may end the walk with STATUS_STALE, which counts as OK. STATUS_BUSY: the
  * command that is being applied has to pause; reads never get it. */
 typedef enum status kv_key_visit(void *context, struct bytes key);
-MUST_USE enum status kv__lease_each_key(struct kv_machine *m, int64_t id, struct kv_place *next,
-                                        kv_key_visit *visit, void *context);
+enum status kv__lease_each_key(struct kv_machine *m, int64_t id, struct kv_place *next,
+                               kv_key_visit *visit, void *context);
 
 /* A list of borrowed keys that grows in `memory`. */
 struct kv_keys {
@@ -38,20 +37,20 @@ struct kv_keys {
     size_t count;
     size_t capacity;
 };
-MUST_USE enum status kv__keys_add(struct kv_keys *keys, struct bytes key);
+enum status kv__keys_add(struct kv_keys *keys, struct bytes key);
 void kv__keys_sort(struct kv_keys *keys);
 
 /* A key's newest version was `old` and is now `new`: attach it to its lease. */
-MUST_USE enum status kv__lease_move(struct kv_machine *m, const struct kv_entry *old,
-                                    const struct kv_entry *new);
+enum status kv__lease_move(struct kv_machine *m, const struct kv_entry *old,
+                           const struct kv_entry *new);
 
-MUST_USE enum status kv__lease_grant(struct kv_machine *m, const struct kv_request *request,
-                                     raft_index index, struct kv_response *response);
+enum status kv__lease_grant(struct kv_machine *m, const struct kv_request *request,
+                            raft_index index, struct kv_response *response);
 
 /* Removes a lease that has no keys left. */
-MUST_USE enum status kv__lease_remove(struct kv_machine *m, int64_t id);
+enum status kv__lease_remove(struct kv_machine *m, int64_t id);
 
-MUST_USE enum status kv__lease_checkpoint(struct kv_machine *m, struct bytes items);
+enum status kv__lease_checkpoint(struct kv_machine *m, struct bytes items);
 
 /* Answers a lease read or list, but for the time that is left. */
 void kv__lease_read(struct kv_machine *m, const struct kv_request *request,

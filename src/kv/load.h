@@ -30,52 +30,50 @@ struct kv_loaded_version {
  *
  * STATUS_OVERLOAD      key and value are larger than a log entry can be.
  * STATUS_PRECONDITION  too many long keys share their first KEY_BYTES_MAX bytes. */
-MUST_USE enum status kv_load_version(struct kv_machine *m, const struct kv_loaded_version *loaded,
-                                     kv_record_visit *write, void *context);
+enum status kv_load_version(struct kv_machine *m, const struct kv_loaded_version *loaded,
+                            kv_record_visit *write, void *context);
 
 /* Add a user or a role. Roles are sorted by name, permissions by key. STATUS_OVERLOAD: the name or
  * the list is too long. */
-MUST_USE enum status kv_load_user(struct kv_machine *m, struct bytes name, struct bytes password,
-                                  struct bytes *roles, size_t role_count);
-MUST_USE enum status kv_load_role(struct kv_machine *m, struct bytes name,
-                                  struct kv_permission *permissions, size_t count);
+enum status kv_load_user(struct kv_machine *m, struct bytes name, struct bytes password,
+                         struct bytes *roles, size_t role_count);
+enum status kv_load_role(struct kv_machine *m, struct bytes name, struct kv_permission *permissions,
+                         size_t count);
 
 /* Set the authentication status. The token key is cleared, so no earlier token is valid. The first
  * leader chooses a new one. */
-MUST_USE enum status kv_load_auth(struct kv_machine *m, bool is_enabled, int64_t revision);
+enum status kv_load_auth(struct kv_machine *m, bool is_enabled, int64_t revision);
 
 /* Visits each user and role. `kind` is "user" or "role", and `hash` changes with the password, the
  * roles or the permissions. */
 typedef void kv_account_visit(void *context, const char *kind, struct bytes name, uint64_t hash);
-MUST_USE enum status kv_load_each_account(struct kv_machine *m, kv_account_visit *visit,
-                                          void *context);
+enum status kv_load_each_account(struct kv_machine *m, kv_account_visit *visit, void *context);
 
 /* kv_load_run() for a KV_SETTING. Also returns the status with which the machine refuses it. */
-MUST_USE enum status kv_load_setting(struct kv_machine *m, const char *name, struct bytes value);
+enum status kv_load_setting(struct kv_machine *m, const char *name, struct bytes value);
 
 /* Run a write that kv_request_check() accepts, without advancing the applied index or the logged
  * time. */
-MUST_USE enum status kv_load_run(struct kv_machine *m, const struct kv_request *request,
-                                 struct kv_response *ret_response);
+enum status kv_load_run(struct kv_machine *m, const struct kv_request *request,
+                        struct kv_response *ret_response);
 
 /* Advance `item`, which starts zeroed, to the next key at the newest revision. The item is borrowed
  * until the machine changes. STATUS_NOT_FOUND: there is no further key. */
-MUST_USE enum status kv_load_next_item(struct kv_machine *m, struct kv_item *item);
+enum status kv_load_next_item(struct kv_machine *m, struct kv_item *item);
 
 /* ---- Where the history continues ----------------------------------------------------------- */
 
 /* Set the revision, which no version may exceed, and compact at `compact_revision` unless the
  * history is already compacted that far. */
-MUST_USE enum status kv_load_revision(struct kv_machine *m, int64_t revision,
-                                      int64_t compact_revision);
+enum status kv_load_revision(struct kv_machine *m, int64_t revision, int64_t compact_revision);
 
 void kv_load_position(struct kv_machine *m, raft_index applied_index, raft_term applied_term);
 
 /* Replace the members. NULL removes them. */
-MUST_USE enum status kv_load_configuration(struct kv_machine *m,
-                                           const struct raft_configuration *configuration);
+enum status kv_load_configuration(struct kv_machine *m,
+                                  const struct raft_configuration *configuration);
 
 /* kv_machine_apply() for an entry of a log of version 1.0. */
-MUST_USE enum status kv_load_entry_1(struct kv_machine *m, const struct raft_entry *entry);
+enum status kv_load_entry_1(struct kv_machine *m, const struct raft_entry *entry);
 
 #endif

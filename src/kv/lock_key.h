@@ -28,13 +28,12 @@ enum kv_lock_form kv__lock_form(struct bytes key, int64_t lease, uint64_t value_
 struct bytes kv__lock_folder(struct bytes key);
 
 /* The command that is being applied has changed the entry of `key` from `old` to `new`. */
-MUST_USE enum status kv__lock_key_changed(struct kv_machine *m, struct bytes key,
-                                          const struct kv_entry *old, const struct kv_entry *new);
+enum status kv__lock_key_changed(struct kv_machine *m, struct bytes key, const struct kv_entry *old,
+                                 const struct kv_entry *new);
 
 /* The origin of the key's creation, borrowed from the state, and whether it got the lock at once.
  * STATUS_NOT_FOUND: the key has no lease, or was created before all members ran 2.4. */
-MUST_USE enum status kv__lock_key_origin(struct kv_machine *m, struct bytes key,
-                                         int64_t create_revision, struct kv_origin *ret_origin,
-                                         bool *ret_was_free);
+enum status kv__lock_key_origin(struct kv_machine *m, struct bytes key, int64_t create_revision,
+                                struct kv_origin *ret_origin, bool *ret_was_free);
 
 #endif

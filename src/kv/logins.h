@@ -19,8 +19,7 @@ struct kv_login {
 };
 
 /* STATUS_NOT_FOUND: there is no such user. Otherwise the statuses of kv_machine_apply(). */
-MUST_USE enum status kv__login_find(struct kv_machine *m, struct bytes name,
-                                    struct kv_login *ret_login);
+enum status kv__login_find(struct kv_machine *m, struct bytes name, struct kv_login *ret_login);
 
 /* Gives a user's rights to the machine of a new pin. If this fails, the pin reads them itself. */
 void kv__login_share(struct kv_machine *m, struct bytes name, struct kv_machine *pinned);

@@ -84,9 +84,9 @@ static inline uint64_t kv__key_number(struct bytes key) {
 
 /* Write a record whose body is `head` followed by `tail`. `old` is the sealed record that it
  * replaces, or has data NULL. Both functions update the counts and the hash in the meta. */
-MUST_USE enum status kv__machine_put(struct kv_machine *m, struct bytes key, struct bytes old,
-                                     struct bytes head, struct bytes tail);
-MUST_USE enum status kv__machine_remove(struct kv_machine *m, struct bytes key, struct bytes old);
+enum status kv__machine_put(struct kv_machine *m, struct bytes key, struct bytes old,
+                            struct bytes head, struct bytes tail);
+enum status kv__machine_remove(struct kv_machine *m, struct bytes key, struct bytes old);
 
 /* A reader of the body of a sealed record. The record comes from the view, which has checked its
  * seal. */

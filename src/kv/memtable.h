@@ -16,7 +16,7 @@ struct kv_memtable_node {
     uint8_t key[];
 };
 
-MUST_USE enum status kv__memtable_new(struct kv_memtable **ret_memtable);
+enum status kv__memtable_new(struct kv_memtable **ret_memtable);
 void kv__memtable_free(struct kv_memtable *memtable); /* its memory stays until the last pin ends */
 /* Frees `memtable`. Unless it is pinned, `heir` gets its memory for reuse. */
 void kv__memtable_recycle(struct kv_memtable *memtable, struct kv_memtable *heir,
@@ -25,8 +25,7 @@ struct kv_memtable_memory *kv__memtable_memory(struct kv_memtable *memtable);
 
 /* A read-only memtable with the current records, made in constant time. Any thread may read it, but
  * these three functions belong to the thread that writes. The last two accept NULL. */
-MUST_USE enum status kv__memtable_pin(struct kv_memtable *memtable,
-                                      struct kv_memtable **ret_pinned);
+enum status kv__memtable_pin(struct kv_memtable *memtable, struct kv_memtable **ret_pinned);
 void kv__memtable_unpin(struct kv_memtable *pinned);
 /* Its share of the memory, once the original was freed. */
 size_t kv__memtable_retained_bytes(const struct kv_memtable *pinned);
@@ -35,11 +34,11 @@ size_t kv__memtable_retained_bytes(const struct kv_memtable *pinned);
  * caller fills it before anyone reads. If the new record fits, it overwrites the older one in
  * place, so a key that is written often costs its bytes only once. STATUS_NO_MEMORY: nothing
  * changed. */
-MUST_USE enum status kv__memtable_put(struct kv_memtable *memtable, struct bytes key, size_t len,
-                                      uint8_t **ret_record);
+enum status kv__memtable_put(struct kv_memtable *memtable, struct bytes key, size_t len,
+                             uint8_t **ret_record);
 
 /* Write a tombstone for `key`. STATUS_NO_MEMORY: nothing changed. */
-MUST_USE enum status kv__memtable_delete(struct kv_memtable *memtable, struct bytes key);
+enum status kv__memtable_delete(struct kv_memtable *memtable, struct bytes key);
 
 /* NULL when the memtable has neither a record nor a tombstone for `key`. */
 const struct kv_memtable_node *kv__memtable_find(const struct kv_memtable *memtable,

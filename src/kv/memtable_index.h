@@ -25,7 +25,7 @@ struct kv_memtable_index {
 void kv__memtable_index_free(struct kv_memtable_index *index);
 
 /* Make space for one more node. STATUS_NO_MEMORY: nothing changed. */
-MUST_USE enum status kv__memtable_index_reserve(struct kv_memtable_index *index);
+enum status kv__memtable_index_reserve(struct kv_memtable_index *index);
 
 /* The slot of `key`. kv__memtable_index_fill() may put the key's node there, or a newer one, until
  * another node is added. kv__memtable_index_reserve() has made space for it. */

@@ -57,9 +57,9 @@ struct kv_memtable_spot {
 };
 
 /* STATUS_NO_MEMORY: the nodes are as before. */
-MUST_USE enum status kv__memtable_order_open(struct kv_memtable_order *order,
-                                             struct kv_memtable_memory *memory, struct bytes key,
-                                             struct kv_memtable_spot *ret_spot);
+enum status kv__memtable_order_open(struct kv_memtable_order *order,
+                                    struct kv_memtable_memory *memory, struct bytes key,
+                                    struct kv_memtable_spot *ret_spot);
 
 /* Add a node with the spot's key, or replace the one that has it. */
 void kv__memtable_order_put(struct kv_memtable_order *order, const struct kv_memtable_spot *spot,

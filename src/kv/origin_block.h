@@ -33,9 +33,9 @@ struct kv_origin_block {
 
 /* Prepends `origin` to the block `old`, which may be empty, and computes `step_ms`. If both do not
  * fit, sets `ret_is_split` and keeps only `origin`. STATUS_CORRUPT: `old` is invalid. */
-MUST_USE enum status kv__origin_block_add(struct bytes old, struct kv_stored_origin origin,
-                                          uint64_t logged_ms, struct kv_origin_block *ret_block,
-                                          bool *ret_is_split);
+enum status kv__origin_block_add(struct bytes old, struct kv_stored_origin origin,
+                                 uint64_t logged_ms, struct kv_origin_block *ret_block,
+                                 bool *ret_is_split);
 
 /* The newest revision in a block. */
 int64_t kv__origin_block_revision(struct bytes block);

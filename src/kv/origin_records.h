@@ -77,11 +77,11 @@ MUST_USE static inline enum status kv__origin_put(struct kv_machine *m, struct b
 }
 
 /* Visits the origins of a page, the oldest first. */
-MUST_USE enum status kv__origin_page_each(struct bytes page, kv_origin_visit *visit, void *context);
+enum status kv__origin_page_each(struct bytes page, kv_origin_visit *visit, void *context);
 
 /* Removes or keeps the origins that the command's sweep has passed. `before` is the metadata before
  * the command. */
-MUST_USE enum status kv__origin_sweep(struct kv_machine *m, const struct kv_request *request,
-                                      const struct kv_meta *before);
+enum status kv__origin_sweep(struct kv_machine *m, const struct kv_request *request,
+                             const struct kv_meta *before);
 
 #endif

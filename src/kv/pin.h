@@ -22,8 +22,8 @@ MUST_USE bool kv_machine_try_read(struct kv_machine *m, const struct kv_request 
 
 /* Pins the current state for a request that kv_machine_can_read(). The request is borrowed until
  * kv_pin_read() returns, and the store behind the base until kv_pin_free(). STATUS_NO_MEMORY. */
-MUST_USE enum status kv_pin_new(struct kv_machine *m, const struct kv_request *request,
-                                struct kv_pin **ret_pin);
+enum status kv_pin_new(struct kv_machine *m, const struct kv_request *request,
+                       struct kv_pin **ret_pin);
 
 /* The remaining time that a KV_LEASE_READ reports, which the state does not hold. */
 void kv_pin_set_ttl(struct kv_pin *pin, int64_t ttl_s);
@@ -64,13 +64,11 @@ struct kv_collector {
     bool has_overflowed;
 };
 
-MUST_USE enum status kv_collector_init(struct kv_collector *collector, struct arena *memory,
-                                       size_t bytes);
+enum status kv_collector_init(struct kv_collector *collector, struct arena *memory, size_t bytes);
 /* `bytes` is the item's measure, and covers at least the struct and its key. */
 void kv_collector_add(struct kv_collector *collector, const struct kv_item *item, size_t bytes);
 /* STATUS_CORRUPT: the items differ from those that were measured in the key index. */
-MUST_USE enum status kv_collector_finish(const struct kv_collector *collector,
-                                         struct kv_result *result);
+enum status kv_collector_finish(const struct kv_collector *collector, struct kv_result *result);
 
 /* Gives the response that kv_machine_read() would have given when the pin was taken, permission
  * check included. It borrows from the pin. Call it once. */

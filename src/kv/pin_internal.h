@@ -24,20 +24,20 @@ struct kv_pin {
 struct kv_walk kv__pin_walk_of(const struct kv_pin *pin, struct kv_span span);
 
 /* kv__range_each() in constant memory: a key is valid only during its visit. */
-MUST_USE enum status kv__pin_walk(struct kv_pin *pin, struct kv_walk *walk, kv_item_visit *visit,
-                                  void *context);
+enum status kv__pin_walk(struct kv_pin *pin, struct kv_walk *walk, kv_item_visit *visit,
+                         void *context);
 
 /* Sends the request's range to the output, and fills `response->result`. */
-MUST_USE enum status kv__pin_list(struct kv_pin *pin, struct kv_response *response);
+enum status kv__pin_list(struct kv_pin *pin, struct kv_response *response);
 
 /* Like kv__pin_list(), for the keys of a lease, and for all leases, users or roles. */
-MUST_USE enum status kv__pin_names(struct kv_pin *pin, struct kv_response *response);
+enum status kv__pin_names(struct kv_pin *pin, struct kv_response *response);
 
 /* The `read_range` of a pin's machine. STATUS_ABORTED: the status is in `failure`, because
  * STATUS_BUSY means something else to a transaction. */
 kv_range_reader kv__pin_range;
 
 /* The number of keys in the request's span. */
-MUST_USE enum status kv__pin_count(struct kv_pin *pin, int64_t *ret_count);
+enum status kv__pin_count(struct kv_pin *pin, int64_t *ret_count);
 
 #endif

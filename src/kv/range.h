@@ -39,8 +39,8 @@ static inline bool kv__walk_is_old(const struct kv_machine *m, int64_t revision,
 /* Visits the keys in order. The visitor may end the walk with STATUS_STALE, which then counts as
  * OK. */
 typedef enum status kv_item_visit(void *context, const struct kv_item *item);
-MUST_USE enum status kv__range_each(struct kv_machine *m, struct kv_walk *walk,
-                                    kv_item_visit *visit, void *context);
+enum status kv__range_each(struct kv_machine *m, struct kv_walk *walk, kv_item_visit *visit,
+                           void *context);
 
 static inline int64_t kv__range_revision(const struct kv_machine *m, const struct kv_range *range) {
     return range->revision > 0 ? range->revision : m->meta.revision;
@@ -58,13 +58,12 @@ struct kv_items {
     size_t count;
     size_t capacity;
 };
-MUST_USE enum status kv__items_add(struct kv_machine *m, struct kv_items *items,
-                                   const struct kv_item *item);
+enum status kv__items_add(struct kv_machine *m, struct kv_items *items, const struct kv_item *item);
 
 /* `newest`: the store's revision as this read sees it. The range's own revision can be read:
  * kv__range_problem(). What the result points to is in m->results, or borrowed from versions. */
-MUST_USE enum status kv__range_read(struct kv_machine *m, const struct kv_range *range,
-                                    int64_t newest, struct kv_result *ret_result);
+enum status kv__range_read(struct kv_machine *m, const struct kv_range *range, int64_t newest,
+                           struct kv_result *ret_result);
 
 /* The same in three steps. The second one may be repeated, with another start of the walk, until
  * the walk has visited all. Between them, `items` may be taken away and `items_max` lowered by
@@ -81,8 +80,8 @@ struct kv_reading {
 };
 void kv__reading_begin(struct kv_reading *reading, struct kv_machine *m,
                        const struct kv_range *range, int64_t newest);
-MUST_USE enum status kv__reading_walk(struct kv_reading *reading);
-MUST_USE enum status kv__reading_end(struct kv_reading *reading, struct kv_result *ret_result);
+enum status kv__reading_walk(struct kv_reading *reading);
+enum status kv__reading_end(struct kv_reading *reading, struct kv_result *ret_result);
 
 /* Whether a revision is too new or too old to be read. */
 enum kv_problem kv__range_problem(const struct kv_machine *m, int64_t revision);

@@ -8,8 +8,7 @@
  * or compares in one list; nested lists have what the outer one leaves. STATUS_NO_MEMORY: not
  * checked. */
 MUST_USE enum kv_problem kv_range_check(const struct kv_range *range);
-MUST_USE enum status kv_txn_check(const struct kv_txn *txn, size_t ops_max,
-                                  enum kv_problem *ret_problem);
+enum status kv_txn_check(const struct kv_txn *txn, size_t ops_max, enum kv_problem *ret_problem);
 
 /* Whether the transaction, including nested ones, has any write (put or delete), or any put. */
 bool kv_txn_has_writes(const struct kv_txn *txn);

@@ -13,7 +13,7 @@
 
 /* For both functions: after STATUS_CORRUPT, STATUS_IO or STATUS_NO_MEMORY the state cannot follow
  * the log. */
-MUST_USE enum status kv__retired_add(struct kv_machine *m, uint64_t client_id);
-MUST_USE enum status kv__retired_has(struct kv_machine *m, uint64_t client_id, bool *ret_has);
+enum status kv__retired_add(struct kv_machine *m, uint64_t client_id);
+enum status kv__retired_has(struct kv_machine *m, uint64_t client_id, bool *ret_has);
 
 #endif

@@ -15,7 +15,7 @@
  * it certainly belongs to a different write.
  *
  * STATUS_CORRUPT, STATUS_IO, STATUS_NO_MEMORY: the history could not be read. */
-MUST_USE enum status kv__reuse_check(struct kv_machine *m, const struct kv_request *request,
-                                     struct kv_response *response);
+enum status kv__reuse_check(struct kv_machine *m, const struct kv_request *request,
+                            struct kv_response *response);
 
 #endif

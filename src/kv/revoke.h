@@ -7,7 +7,7 @@
 struct kv_revocation; /* the progress of a revocation, in the task's memory */
 
 /* Begins or continues the task's revocation. Statuses as for kv_machine_resume(). */
-MUST_USE enum status kv__revoke(struct kv_machine *m, struct kv_task *task);
+enum status kv__revoke(struct kv_machine *m, struct kv_task *task);
 void kv__revocation_close(struct kv_revocation *revocation);
 
 #endif

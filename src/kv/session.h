@@ -42,25 +42,24 @@ void kv__session_clock(struct kv_machine *m, uint64_t logged_ms);
  * long.
  *
  * STATUS_CORRUPT, STATUS_IO, STATUS_NO_MEMORY: there is no verdict. */
-MUST_USE enum status kv__session_begin(struct kv_machine *m, const struct kv_request *request,
-                                       struct kv_session *ret_session,
-                                       struct kv_response *ret_response,
-                                       enum kv_session_verdict *ret_verdict);
+enum status kv__session_begin(struct kv_machine *m, const struct kv_request *request,
+                              struct kv_session *ret_session, struct kv_response *ret_response,
+                              enum kv_session_verdict *ret_verdict);
 
 /* Store the response to a request that was just applied. Opens a session for a new client. */
-MUST_USE enum status kv__session_record(struct kv_machine *m, const struct kv_request *request,
-                                        const struct kv_session *session,
-                                        const struct kv_response *response);
+enum status kv__session_record(struct kv_machine *m, const struct kv_request *request,
+                               const struct kv_session *session,
+                               const struct kv_response *response);
 
 /* Make space for one more session when there are too many. It looks at a few sessions and evicts
  * the one that was idle longest. Sessions of clients that sent only one request go first, as some
  * clients take a new client ID for each request. Others go only when the number has grown well
  * beyond SESSIONS_MAX. When there are too many session records, a session that was idle for long
  * keeps only its last responses. The session of `client_id` is never chosen. */
-MUST_USE enum status kv__session_make_room(struct kv_machine *m, uint64_t client_id);
+enum status kv__session_make_room(struct kv_machine *m, uint64_t client_id);
 
 /* Continue the sweep if a round is under way: look at the next few sessions, and end those that
  * were idle for too long. */
-MUST_USE enum status kv__session_sweep(struct kv_machine *m);
+enum status kv__session_sweep(struct kv_machine *m);
 
 #endif

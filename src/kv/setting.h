@@ -9,13 +9,13 @@
 
 #include "kv/machine.h"
 
-MUST_USE enum status kv__setting_put(struct kv_machine *m, const struct kv_request *request,
-                                     raft_index index, struct kv_response *response);
+enum status kv__setting_put(struct kv_machine *m, const struct kv_request *request,
+                            raft_index index, struct kv_response *response);
 
 /* Visits the values of the settings whose names begin with `prefix`, until a visit fails. The
  * values are borrowed as in struct kv_setting. */
 typedef enum status kv_setting_visit(void *context, struct bytes value);
-MUST_USE enum status kv__settings_each(struct kv_machine *m, struct bytes prefix,
-                                       kv_setting_visit *visit, void *context);
+enum status kv__settings_each(struct kv_machine *m, struct bytes prefix, kv_setting_visit *visit,
+                              void *context);
 
 #endif

@@ -14,9 +14,8 @@ struct kv_span_set {
 };
 
 /* The keys for which `permissions` grant `kind`. The set has its own copies. STATUS_NO_MEMORY. */
-MUST_USE enum status kv__span_set_init(struct kv_span_set *set,
-                                       const struct kv_permission *permissions, size_t count,
-                                       enum kv_permission_kind kind);
+enum status kv__span_set_init(struct kv_span_set *set, const struct kv_permission *permissions,
+                              size_t count, enum kv_permission_kind kind);
 void kv__span_set_close(struct kv_span_set *set);
 
 /* For an empty span, whose end is not after its key, only the key is checked. */

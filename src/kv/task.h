@@ -39,16 +39,16 @@ struct kv_task {
 
 /* Starts on a command, whose payload is borrowed. Statuses as for kv_machine_apply(), here and
  * below. */
-MUST_USE enum status kv__task_begin(struct kv_machine *m, const struct raft_entry *entry);
+enum status kv__task_begin(struct kv_machine *m, const struct raft_entry *entry);
 void kv__task_free(struct kv_task *task);
 
 /* Copies the payload, unless the task has done so before. */
-MUST_USE enum status kv__task_own_payload(struct kv_task *task);
+enum status kv__task_own_payload(struct kv_task *task);
 
 /* Before a freeze: writes the record of a paused task, or removes that of a finished one. */
-MUST_USE enum status kv__task_store(struct kv_machine *m);
+enum status kv__task_store(struct kv_machine *m);
 
 /* Loads the task that was flushed with a partial state, and leaves it paused. */
-MUST_USE enum status kv__task_load(struct kv_machine *m);
+enum status kv__task_load(struct kv_machine *m);
 
 #endif

@@ -8,9 +8,9 @@
 #include "kv/machine.h"
 
 /* Logged time advances from `before_ms` to `now_ms`. */
-MUST_USE enum status kv__times_advance(struct kv_machine *m, uint64_t before_ms, uint64_t now_ms);
+enum status kv__times_advance(struct kv_machine *m, uint64_t before_ms, uint64_t now_ms);
 
 /* Forget what lies before the compacted revision. */
-MUST_USE enum status kv__times_compact(struct kv_machine *m);
+enum status kv__times_compact(struct kv_machine *m);
 
 #endif

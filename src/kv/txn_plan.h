@@ -72,8 +72,8 @@ struct kv_plan {
 };
 
 /* The plan lies in `memory` and borrows `txn`. STATUS_CORRUPT, STATUS_NO_MEMORY. */
-MUST_USE enum status kv__plan_new(struct kv_machine *m, struct bytes txn, struct arena *memory,
-                                  struct kv_plan **ret_plan);
+enum status kv__plan_new(struct kv_machine *m, struct bytes txn, struct arena *memory,
+                         struct kv_plan **ret_plan);
 void kv__plan_close(struct kv_plan *plan);
 
 /* The progress of the execute pass: u32 next node, then for each node u8 `is_success`. */
@@ -87,17 +87,17 @@ bool kv__node_reach(struct kv_node *node);
 void kv__plan_narrow(const struct kv_plan *plan, struct kv_walk *walk);
 
 /* Visits the next slice of a walk. STATUS_BUSY: more slices remain. */
-MUST_USE enum status kv__plan_walk(struct kv_plan *plan, struct kv_walk *walk, kv_item_visit *visit,
-                                   void *context);
+enum status kv__plan_walk(struct kv_plan *plan, struct kv_walk *walk, kv_item_visit *visit,
+                          void *context);
 
 /* Adds to the cost. False: the transaction is refused. */
 bool kv__plan_charge(struct kv_plan *plan, struct kv_cost cost);
 
 /* Each does a bounded piece of a pass's work on a node. STATUS_BUSY: the node needs another
  * call. */
-MUST_USE enum status kv__txn_decide(struct kv_plan *plan, struct kv_node *node);
-MUST_USE enum status kv__txn_admit(struct kv_plan *plan, struct kv_node *node);
-MUST_USE enum status kv__txn_execute(struct kv_plan *plan, struct kv_node *node);
+enum status kv__txn_decide(struct kv_plan *plan, struct kv_node *node);
+enum status kv__txn_admit(struct kv_plan *plan, struct kv_node *node);
+enum status kv__txn_execute(struct kv_plan *plan, struct kv_node *node);
 
 /* Keys come in ascending order anyway, and a range without an order stops collecting at its
  * limit. */

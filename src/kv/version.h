@@ -36,36 +36,35 @@ struct kv_place kv__key_place(struct bytes key);
 void kv__version_key(struct kv_place place, struct kv_internal_key *ret_key);
 
 /* Decode a version from its sealed record, where its key and its value stay. STATUS_CORRUPT. */
-MUST_USE enum status kv__version_decode(struct bytes key, struct bytes record,
-                                        struct kv_version *ret_version);
+enum status kv__version_decode(struct bytes key, struct bytes record,
+                               struct kv_version *ret_version);
 
-MUST_USE enum status kv__version_put(struct kv_machine *m, const struct kv_version *version);
+enum status kv__version_put(struct kv_machine *m, const struct kv_version *version);
 
 /* The same, but the sealed record goes to `write` instead of the memtable. */
-MUST_USE enum status kv__version_emit(struct kv_machine *m, const struct kv_version *version,
-                                      kv_record_visit *write, void *context);
+enum status kv__version_emit(struct kv_machine *m, const struct kv_version *version,
+                             kv_record_visit *write, void *context);
 
 /* STATUS_NOT_FOUND: there is none, or it was compacted. What `ret_version` points to is borrowed
  * until the base is renewed or a memtable is dropped; later writes do not change it. */
-MUST_USE enum status kv__version_get(struct kv_machine *m, struct kv_place place,
-                                     struct kv_version *ret_version);
+enum status kv__version_get(struct kv_machine *m, struct kv_place place,
+                            struct kv_version *ret_version);
 
 /* The version in force at `revision`, going back from the one at `newest`. STATUS_NOT_FOUND: the
  * key did not exist then. */
-MUST_USE enum status kv__version_at(struct kv_machine *m, struct kv_place newest, int64_t revision,
-                                    struct kv_version *ret_version);
+enum status kv__version_at(struct kv_machine *m, struct kv_place newest, int64_t revision,
+                           struct kv_version *ret_version);
 
 /* The same, but a tombstone is returned too. */
-MUST_USE enum status kv__version_until(struct kv_machine *m, struct kv_place newest,
-                                       int64_t revision, struct kv_version *ret_version);
+enum status kv__version_until(struct kv_machine *m, struct kv_place newest, int64_t revision,
+                              struct kv_version *ret_version);
 
 /* `is_counted`: the version is a part of `history_bytes`, unless it is a tombstone. */
-MUST_USE enum status kv__version_remove(struct kv_machine *m, struct kv_place place,
-                                        bool is_counted);
+enum status kv__version_remove(struct kv_machine *m, struct kv_place place, bool is_counted);
 
 /* The first version at or after `place`. STATUS_NOT_FOUND: there is none. */
-MUST_USE enum status kv__version_seek(struct kv_machine *m, struct kv_place place,
-                                      struct kv_version *ret_version);
+enum status kv__version_seek(struct kv_machine *m, struct kv_place place,
+                             struct kv_version *ret_version);
 
 static inline struct kv_item kv__version_item(const struct kv_version *version) {
     return (struct kv_item){

@@ -23,7 +23,7 @@ static inline bool kv__view_is_exhausted(const struct kv_view *view) {
 }
 
 /* The sealed record under an internal key. Its seal was checked when it was read from the base. */
-MUST_USE enum status kv__view_get(struct kv_view *view, struct bytes key, struct bytes *ret_record);
+enum status kv__view_get(struct kv_view *view, struct bytes key, struct bytes *ret_record);
 
 /* Iterates over the map in key order. The current record may be deleted; any other change of the
  * view ends the iteration. */
@@ -46,17 +46,16 @@ struct kv_cursor {
  * STATUS_NOT_FOUND  there are no more records.
  * STATUS_CORRUPT    the record is damaged; cursor->key names it, and the iteration may continue.
  * STATUS_IO         the base could not be read. */
-MUST_USE enum status kv__cursor_seek(struct kv_cursor *cursor, struct kv_view *view,
-                                     struct bytes key);
-MUST_USE enum status kv__cursor_next(struct kv_cursor *cursor);
+enum status kv__cursor_seek(struct kv_cursor *cursor, struct kv_view *view, struct bytes key);
+enum status kv__cursor_next(struct kv_cursor *cursor);
 
 /* Like kv__cursor_seek(), but the iteration ends with the table of `key`. So it does not step over
  * the tombstones of later tables. */
-MUST_USE enum status kv__cursor_seek_in_table(struct kv_cursor *cursor, struct kv_view *view,
-                                              struct bytes key);
+enum status kv__cursor_seek_in_table(struct kv_cursor *cursor, struct kv_view *view,
+                                     struct bytes key);
 
 /* Likewise, but the iteration ends before the key `end`, which the cursor borrows. */
-MUST_USE enum status kv__cursor_seek_before(struct kv_cursor *cursor, struct kv_view *view,
-                                            struct bytes key, struct bytes end);
+enum status kv__cursor_seek_before(struct kv_cursor *cursor, struct kv_view *view, struct bytes key,
+                                   struct bytes end);
 
 #endif

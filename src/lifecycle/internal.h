@@ -188,7 +188,7 @@ void lifecycle__state_opened(struct lifecycle *l, const struct lifecycle_state *
 void lifecycle__notes_read(struct lifecycle *l, const struct bytes *values);
 
 /* ---- join.c ---- */
-MUST_USE enum status lifecycle__started(struct lifecycle *l);
+enum status lifecycle__started(struct lifecycle *l);
 void lifecycle__take_bootstrap(struct lifecycle *l, const struct bootstrap_ready *ready);
 void lifecycle__accept_invitation(struct lifecycle *l);
 void lifecycle__store_cluster(struct lifecycle *l);

@@ -23,7 +23,7 @@ struct node_secret {
 
 /* Create a secret key and the identity that belongs to it, which is never 0. STATUS_IO: the system
  * gave no random bytes. */
-MUST_USE enum status node_key_make(struct node_secret *ret_secret, uint64_t *ret_id);
+enum status node_key_make(struct node_secret *ret_secret, uint64_t *ret_id);
 
 /* The public key for a secret key, and the identity for a public key. */
 void node_key_public(const struct node_secret *secret, uint8_t ret_key[static NODE_KEY_BYTES]);

@@ -8,9 +8,9 @@
 
 /* Sets errno if it fails. STATUS_OVERLOAD means that the directory could not be opened for lack of
  * descriptors or memory, so the call may be repeated. */
-MUST_USE enum status directory_sync(const char *path);
+enum status directory_sync(const char *path);
 
 /* The same for the directory that contains `path`. */
-MUST_USE enum status directory_sync_parent(const char *path);
+enum status directory_sync_parent(const char *path);
 
 #endif

@@ -13,7 +13,7 @@ struct mapped_file {
 };
 
 /* STATUS_NOT_FOUND, STATUS_IO: errno says why. */
-MUST_USE enum status mapped_file_open(const char *path, struct mapped_file *ret_file);
+enum status mapped_file_open(const char *path, struct mapped_file *ret_file);
 
 /* Read the whole file into memory. False: a read failed, and an access would raise SIGBUS. Linux
  * before 5.14 does not report such failures. */

@@ -9,8 +9,8 @@
 
 /* Run `run(context)` on a new thread. The name has at most 15 characters.
  * STATUS_NO_MEMORY: it has no further thread. */
-MUST_USE enum status thread_try_start(const char *name, void *(*run)(void *context), void *context,
-                                      pthread_t *ret_thread);
+enum status thread_try_start(const char *name, void *(*run)(void *context), void *context,
+                             pthread_t *ret_thread);
 
 /* The same where the process cannot do without the thread. */
 pthread_t thread_start(const char *name, void *(*run)(void *context), void *context);

@@ -19,6 +19,6 @@
 size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t capacity);
 
 /* STATUS_CORRUPT: not a digest; `ret_digest` is unchanged. */
-MUST_USE enum status digest_decode(struct bytes bytes, struct node_digest *ret_digest);
+enum status digest_decode(struct bytes bytes, struct node_digest *ret_digest);
 
 #endif

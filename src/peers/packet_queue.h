@@ -35,7 +35,7 @@ struct packet_queue {
 };
 
 /* STATUS_NO_MEMORY: nothing was allocated. */
-MUST_USE enum status packet_queue_init(struct packet_queue *a);
+enum status packet_queue_init(struct packet_queue *a);
 void packet_queue_close(struct packet_queue *a);
 
 /* Any thread. True: the caller must call the taker, who is not active. */

@@ -49,9 +49,8 @@ struct pki_identity {
  * lists them all.
  *
  * STATUS_INVALID  the common name is empty, too long or not UTF-8. */
-MUST_USE enum status pki_issue(const struct pki_ca *cas, size_t ca_count,
-                               const struct pki_request *request,
-                               struct pki_identity *ret_identity);
+enum status pki_issue(const struct pki_ca *cas, size_t ca_count, const struct pki_request *request,
+                      struct pki_identity *ret_identity);
 
 /* A certificate for `hosts` from a random CA, whose key is discarded. It never expires. */
 void pki_issue_untrusted(const char *hosts, struct pki_identity *ret_identity);
@@ -78,7 +77,7 @@ struct cluster_key {
 void cluster_key_generate(char ret_text[static CLUSTER_KEY_TEXT_BYTES]);
 
 /* STATUS_INVALID: `text` is malformed or has no key. */
-MUST_USE enum status cluster_key_parse(const char *text, struct cluster_key *ret_key);
+enum status cluster_key_parse(const char *text, struct cluster_key *ret_key);
 
 /* The fingerprints of the keys' CAs, with commas. `none` is left out. */
 #define CLUSTER_KEY_FINGERPRINTS_BYTES (GOSSIP_KEYS_MAX * PKI_FINGERPRINT_BYTES)
@@ -93,13 +92,12 @@ void cluster_key_issue_node(const struct cluster_key *key, const char *hosts,
                             struct pki_identity *ret_identity);
 
 /* STATUS_INVALID: as pki_issue(), or `user` is CLUSTER_KEY_NODE_NAME. */
-MUST_USE enum status cluster_key_issue_client(const struct cluster_key *key, const char *user,
-                                              uint64_t expires_at_s,
-                                              struct pki_identity *ret_identity);
+enum status cluster_key_issue_client(const struct cluster_key *key, const char *user,
+                                     uint64_t expires_at_s, struct pki_identity *ret_identity);
 
 /* The same for a request, which has a common name and no hosts. */
-MUST_USE enum status cluster_key_issue_requested(const struct cluster_key *key,
-                                                 const struct pki_request *request,
-                                                 struct pki_identity *ret_identity);
+enum status cluster_key_issue_requested(const struct cluster_key *key,
+                                        const struct pki_request *request,
+                                        struct pki_identity *ret_identity);
 
 #endif

@@ -23,7 +23,7 @@ struct raft_log {
     uint64_t appended_bytes; /* all payloads since the start; a truncation does not lower it */
 };
 
-MUST_USE enum status raft__log_init(struct raft_log *log, const struct raft_config *config);
+enum status raft__log_init(struct raft_log *log, const struct raft_config *config);
 void raft__log_close(struct raft_log *log);
 
 /* The term of the entry at `index`, which is in cut_index .. last_index; 0: not there (index 0 has

@@ -31,7 +31,7 @@ struct readers_config {
 };
 
 /* Threads start when they are first needed. STATUS_NO_MEMORY. */
-MUST_USE enum status readers_new(const struct readers_config *config, struct readers **ret_readers);
+enum status readers_new(const struct readers_config *config, struct readers **ret_readers);
 /* The readers must not be busy. This function and the next two accept NULL. */
 void readers_free(struct readers *readers);
 bool readers_are_busy(const struct readers *readers);

@@ -22,15 +22,14 @@ struct etcd_member {
 };
 
 /* `member` must be zeroed. The caller closes it, even after a failure. */
-MUST_USE enum status recovery__etcd_open(struct recovery *r, const char *path,
-                                         struct etcd_member *member);
+enum status recovery__etcd_open(struct recovery *r, const char *path, struct etcd_member *member);
 void recovery__etcd_close(struct etcd_member *member);
 
 /* Load one opened member into r->restore (etcd.c). */
-MUST_USE enum status recovery__etcd_convert(struct recovery *r, const struct etcd_member *member);
+enum status recovery__etcd_convert(struct recovery *r, const struct etcd_member *member);
 
 /* STATUS_PRECONDITION, STATUS_DISK_FULL: a server would refuse puts on the state that was loaded
  * for r->target_path (etcd_check.c). */
-MUST_USE enum status recovery__check_capacity(struct recovery *r);
+enum status recovery__check_capacity(struct recovery *r);
 
 #endif

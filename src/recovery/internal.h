@@ -19,12 +19,12 @@ struct recovery {
 };
 
 /* Each function loads the base state into r->restore and applies the log, if there is one. */
-MUST_USE enum status recovery__read_snapshot(struct recovery *r);
-MUST_USE enum status recovery__read_survivors(struct recovery *r);
-MUST_USE enum status recovery__read_etcd(struct recovery *r);
+enum status recovery__read_snapshot(struct recovery *r);
+enum status recovery__read_survivors(struct recovery *r);
+enum status recovery__read_etcd(struct recovery *r);
 
 /* Sets only result.etcd_member, and result.is_complete unless the one source is a snapshot. */
-MUST_USE enum status recovery__identify_etcd(struct recovery *r);
+enum status recovery__identify_etcd(struct recovery *r);
 
 static inline const struct kv_meta *recovery__meta(const struct recovery *r) {
     return kv_machine_meta(store_restore_machine(r->restore));
@@ -32,16 +32,14 @@ static inline const struct kv_meta *recovery__meta(const struct recovery *r) {
 
 /* Apply the rest of a survivor's log: alone, or together with `sources->backup`. */
 struct store_survivor;
-MUST_USE enum status recovery__apply_log(struct recovery *r, struct store_survivor *survivor);
-MUST_USE enum status recovery__apply_with_backup(struct recovery *r,
-                                                 struct store_survivor *survivor);
+enum status recovery__apply_log(struct recovery *r, struct store_survivor *survivor);
+enum status recovery__apply_with_backup(struct recovery *r, struct store_survivor *survivor);
 
 /* For sources that come without a backup: fails if theirs may have newer writes. */
-MUST_USE enum status recovery__check_missing_backup(struct recovery *r);
+enum status recovery__check_missing_backup(struct recovery *r);
 
 /* Sets result.bump. If the revision would fall, it warns of an operator's choice, or else fails. */
-MUST_USE enum status recovery__choose_bump(struct recovery *r,
-                                           const struct recovery_target *target);
+enum status recovery__choose_bump(struct recovery *r, const struct recovery_target *target);
 
 /* ---- Reporting (report.c) ------------------------------------------------------------------ */
 
@@ -61,11 +59,11 @@ static inline enum status recovery__blame(struct recovery *r, const char *path,
 
 /* The failure's text describes a possible loss. Make it a warning if the loss is accepted, by
  * `is_accepted` or by the operator. Otherwise add the way out and return `status`. */
-MUST_USE enum status recovery__loss(struct recovery *r, enum status status, bool is_accepted,
-                                    const char *way_out);
+enum status recovery__loss(struct recovery *r, enum status status, bool is_accepted,
+                           const char *way_out);
 
 /* Every acknowledged write is on a majority, so half of the voters have each of them. */
-MUST_USE enum status recovery__check_quorum(struct recovery *r, size_t given, size_t voters);
+enum status recovery__check_quorum(struct recovery *r, size_t given, size_t voters);
 
 /* Raft's order of logs: the newest one has every committed entry that any other has. */
 static inline bool recovery__is_newer(raft_term term, raft_index index, raft_term other_term,
@@ -85,8 +83,8 @@ bool recovery__is_same_file(const char *path, const char *other);
 /* etcd's folder member/, given the data directory, that folder, or the database in it. */
 bool recovery__find_member(const char *path, char ret_member[PATH_MAX]);
 
-MUST_USE enum status recovery__kind_of(const char *path, enum recovery_kind *ret_kind,
-                                       struct failure *failure);
+enum status recovery__kind_of(const char *path, enum recovery_kind *ret_kind,
+                              struct failure *failure);
 
 /* ---- A server's directory (survey.c, record.c, markers.c) ------------------------------------ */
 
@@ -101,10 +99,10 @@ bool recovery__is_blank(const char *directory);
 unsigned recovery__last_aside(const char *directory);
 
 /* Records that the data which an operator restores takes the place of member/. */
-MUST_USE enum status recovery__supersede_etcd(const char *directory, struct failure *failure);
+enum status recovery__supersede_etcd(const char *directory, struct failure *failure);
 
-MUST_USE enum status recovery__read_record(const char *directory, struct node_record *record,
-                                           struct failure *failure);
+enum status recovery__read_record(const char *directory, struct node_record *record,
+                                  struct failure *failure);
 
 /* What an older version's marker says about etcd's database. */
 enum recovery_stamp {

@@ -58,13 +58,13 @@ struct recovery_result {
 };
 
 /* Check the sources completely and describe them. */
-MUST_USE enum status recovery_inspect(const struct recovery_sources *sources,
-                                      struct recovery_result *ret_result, struct failure *failure);
+enum status recovery_inspect(const struct recovery_sources *sources,
+                             struct recovery_result *ret_result, struct failure *failure);
 
 /* Read the sources into a scratch state, which the caller reads and frees. */
-MUST_USE enum status recovery_read(const struct recovery_sources *sources,
-                                   struct store_restore **ret_scratch,
-                                   struct recovery_result *ret_result, struct failure *failure);
+enum status recovery_read(const struct recovery_sources *sources,
+                          struct store_restore **ret_scratch, struct recovery_result *ret_result,
+                          struct failure *failure);
 
 /* As recovery_target.bump, selects a bump past every revision that a client may have seen. */
 #define RECOVERY_BUMP_SAFE ((int64_t)-1)
@@ -91,20 +91,19 @@ struct recovery_target {
 };
 
 /* Before a restore is installed: records that any data of etcd in the directory is older. */
-MUST_USE enum status recovery_supersede_etcd(struct store_directory *directory,
-                                             struct failure *failure);
+enum status recovery_supersede_etcd(struct store_directory *directory, struct failure *failure);
 
 /* Make the target a node of a new cluster, completely or not at all. */
-MUST_USE enum status recovery_build(const struct recovery_sources *sources,
-                                    const struct recovery_target *target,
-                                    struct recovery_result *ret_result, struct failure *failure);
+enum status recovery_build(const struct recovery_sources *sources,
+                           const struct recovery_target *target, struct recovery_result *ret_result,
+                           struct failure *failure);
 
 /* ---- For a server, which has locked the directory -------------------------------------------- */
 
 /* Describes the directory, and replaces the marker files of older versions by the start-up record.
  * `wal_dir` is etcd's --wal-dir, or NULL. `flags` are the enum node_flag bits of this start. */
-MUST_USE enum status recovery_survey(const char *directory, const char *wal_dir, unsigned flags,
-                                     struct node_directory *ret_found, struct failure *failure);
+enum status recovery_survey(const char *directory, const char *wal_dir, unsigned flags,
+                            struct node_directory *ret_found, struct failure *failure);
 
 /* Replaces the start-up record, atomically and durably. STATUS_DISK_FULL, STATUS_IO. */
 enum status recovery_write_record(const char *directory, const struct node_record *record);
@@ -114,18 +113,16 @@ unsigned recovery_newest_aside(const char *directory);
 
 /* Converts member/, and sets any stores aside once that has succeeded. `options` needs no paths or
  * callbacks. With `accepts_minority`, the result is a cluster of one with a bumped revision. */
-MUST_USE enum status recovery_convert(struct store_directory *directory,
-                                      struct recovery_sources options,
-                                      struct node_etcd_log *ret_log, uint64_t *ret_fingerprint,
-                                      struct failure *failure);
+enum status recovery_convert(struct store_directory *directory, struct recovery_sources options,
+                             struct node_etcd_log *ret_log, uint64_t *ret_fingerprint,
+                             struct failure *failure);
 
 /* Rebuilds the stores as a cluster of one. Bumps the revision if a cluster has served the data, as
  * etcd has if the data `is_converted`. */
-MUST_USE enum status recovery_force(struct store_directory *directory, bool is_converted,
-                                    struct failure *failure);
+enum status recovery_force(struct store_directory *directory, bool is_converted,
+                           struct failure *failure);
 
 /* STATUS_UNSUPPORTED: another version wrote the directory, which is left unchanged. */
-MUST_USE enum status recovery_check_format(struct store_directory *directory,
-                                           struct failure *failure);
+enum status recovery_check_format(struct store_directory *directory, struct failure *failure);
 
 #endif

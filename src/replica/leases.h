@@ -64,8 +64,8 @@ void leases_clear(struct leases *leases);
 
 /* A lease that was just granted, or that this leader has found. It ends after `left_ms`.
  * STATUS_NO_MEMORY: nothing changed. */
-MUST_USE enum status leases_add(struct leases *leases, const struct kv_lease *lease,
-                                uint64_t now_ms, uint64_t left_ms);
+enum status leases_add(struct leases *leases, const struct kv_lease *lease, uint64_t now_ms,
+                       uint64_t left_ms);
 struct lease_timer *leases_find(struct leases *leases, int64_t id); /* NULL: none */
 void leases_remove(struct leases *leases, int64_t id);
 

@@ -33,7 +33,7 @@ struct pending_log {
 };
 
 /* Starts empty; the next entry has index `last` + 1. */
-MUST_USE enum status pending_init(struct pending_log *pending_log, raft_index last);
+enum status pending_init(struct pending_log *pending_log, raft_index last);
 void pending_close(struct pending_log *pending_log);
 
 /* Whether the leader may propose a payload of this size. Small ones still fit when larger ones have

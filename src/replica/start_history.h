@@ -66,8 +66,8 @@ void start_history_init(struct start_history *memory);
 
 /* When the process starts: load what the log's store holds of a peer. STATUS_OVERLOAD:
  * HANDSHAKE_PEERS_MAX reached; nothing changed. */
-MUST_USE enum status start_history_load(struct start_history *memory, raft_id id,
-                                        struct handshake_pair pair);
+enum status start_history_load(struct start_history *memory, raft_id id,
+                               struct handshake_pair pair);
 
 /* A pair that a handshake wanted written (handshake_take_note) is durable. Then call
  * handshake_noted() for every handshake. A pair older than the durable one changes nothing. */
@@ -132,8 +132,8 @@ static inline bool start_history_is_accused(const struct start_history *memory) 
 
 /* For handshake.c. `expect`: this pair of a peer is being written. `met`: the peer has this node's
  * start on its disk. `cleared`: this start of the peer has no objection and no accusation. */
-MUST_USE enum status start_history_expect(struct start_history *memory, raft_id id,
-                                          struct handshake_pair pair);
+enum status start_history_expect(struct start_history *memory, raft_id id,
+                                 struct handshake_pair pair);
 void start_history_met(struct start_history *memory, raft_id id);
 void start_history_cleared(struct start_history *memory, raft_id id, struct handshake_pair start);
 

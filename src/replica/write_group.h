@@ -15,7 +15,7 @@ struct log_group_port {
 
 /* Writes up to BATCHES_IN_FLIGHT_MAX batches and gives each back. Any status but STATUS_OK: a write
  * failed, the batches not given back are in an unknown state, and the process must end. */
-MUST_USE enum status log_group_write(struct write_order *order, const struct log_group_port *port,
-                                     struct replica_batch *const *batches, size_t count);
+enum status log_group_write(struct write_order *order, const struct log_group_port *port,
+                            struct replica_batch *const *batches, size_t count);
 
 #endif

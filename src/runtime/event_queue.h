@@ -62,13 +62,11 @@ void event_queue_close(struct event_queue *event_queue);
 
 void event_queue_post(struct event_queue *event_queue, struct replica_event *event);
 /* The same for a client's request. STATUS_UNAVAILABLE after event_queue_refuse(). */
-MUST_USE enum status event_queue_post_request(struct event_queue *event_queue,
-                                              struct replica_event *event);
+enum status event_queue_post_request(struct event_queue *event_queue, struct replica_event *event);
 
 /* The same, without waking the loop: the caller calls event_queue_run_or_wake() soon. */
 void event_queue_put(struct event_queue *event_queue, struct replica_event *event);
-MUST_USE enum status event_queue_put_request(struct event_queue *event_queue,
-                                             struct replica_event *event);
+enum status event_queue_put_request(struct event_queue *event_queue, struct replica_event *event);
 
 /* Handle the queued events: run the replica on this thread, or wake the loop. Does nothing if
  * the queue is empty. The caller holds no lock, and the replica must not wait for the caller's

@@ -24,9 +24,8 @@ STAILQ_HEAD(log_jobs, log_job);
 
 /* Starts the thread. Borrows the store and the event queue. `next` is the index after the last
  * entry. */
-MUST_USE enum status log_writer_new(struct store_log *log, raft_index next,
-                                    struct event_queue *event_queue,
-                                    struct log_writer **ret_writer);
+enum status log_writer_new(struct store_log *log, raft_index next, struct event_queue *event_queue,
+                           struct log_writer **ret_writer);
 
 /* Finishes all work that was handed over, and joins the thread. */
 void log_writer_free(struct log_writer *writer);

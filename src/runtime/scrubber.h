@@ -10,9 +10,9 @@ struct scrubber;
 
 /* Starts the thread; borrows both stores. `records_per_second` above 0. Both limits apply to each
  * store; `bytes_per_second` 0: none. */
-MUST_USE enum status scrubber_new(struct store_log *log, struct state_refs *states,
-                                  uint64_t records_per_second, uint64_t bytes_per_second,
-                                  struct scrubber **ret_scrubber);
+enum status scrubber_new(struct store_log *log, struct state_refs *states,
+                         uint64_t records_per_second, uint64_t bytes_per_second,
+                         struct scrubber **ret_scrubber);
 
 /* Stops and joins the thread. */
 void scrubber_free(struct scrubber *scrubber);

@@ -11,9 +11,8 @@ struct state_writer;
 
 /* Starts the thread. Borrows the states, the event queue and the log writer, which completes each
  * check of disk space. */
-MUST_USE enum status state_writer_new(struct state_refs *states, struct event_queue *event_queue,
-                                      struct log_writer *log_writer,
-                                      struct state_writer **ret_writer);
+enum status state_writer_new(struct state_refs *states, struct event_queue *event_queue,
+                             struct log_writer *log_writer, struct state_writer **ret_writer);
 
 /* Finishes all work that was handed over, and joins the thread. Before log_writer_free(). */
 void state_writer_free(struct state_writer *writer);

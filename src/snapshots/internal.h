@@ -46,14 +46,14 @@ MUST_USE bool snapshots__enter(struct snapshots *t, enum snapshots_kind kind);
 void snapshots__leave(struct snapshots *t, enum snapshots_kind kind);
 
 /* Start a thread that nobody joins: it leaves its place when it ends. */
-MUST_USE enum status snapshots__start(void *(*run)(void *context), void *context);
+enum status snapshots__start(void *(*run)(void *context), void *context);
 
 uint64_t snapshots__cluster(struct snapshots *t);
 bool snapshots__is_stopping(struct snapshots *t);
 
 /* etcd_file.c: send the state as a file of etcd. Statuses as for store_snapshot_open() and
  * store_snapshot_each(); STATUS_ABORTED: the client is gone. */
-MUST_USE enum status snapshots__send_etcd(struct store_state *state, struct rpc_stream *stream);
+enum status snapshots__send_etcd(struct store_state *state, struct rpc_stream *stream);
 
 /* send.c: cancel what is being sent. Under the mutex. */
 void snapshots__cancel(struct snapshots *t);

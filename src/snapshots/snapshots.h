@@ -40,8 +40,7 @@ struct snapshots_config {
     void *context;
 };
 
-MUST_USE enum status snapshots_new(const struct snapshots_config *config,
-                                   struct snapshots **ret_snapshots);
+enum status snapshots_new(const struct snapshots_config *config, struct snapshots **ret_snapshots);
 
 /* This node belongs to `cluster_id` from now on. From the loop. */
 void snapshots_join(struct snapshots *snapshots, uint64_t cluster_id);
@@ -79,7 +78,7 @@ void snapshots_defragment(void *snapshots, struct rpc_call *call);
 
 /* Port of the replica: start a defragmentation that no client has asked for. It gives up before the
  * disk gets full. STATUS_OVERLOAD, STATUS_NO_MEMORY: it was not started. */
-MUST_USE enum status snapshots_reclaim(void *snapshots);
+enum status snapshots_reclaim(void *snapshots);
 
 /* Whether a defragmentation or a peer's snapshot has used disk space since the last call. */
 bool snapshots_take_copied(struct snapshots *snapshots);

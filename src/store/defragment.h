@@ -21,9 +21,8 @@ bool store_defragment_fits(const struct store_state *state);
  *
  * STATUS_DISK_FULL  even that would not be enough.
  * STATUS_IO, STATUS_NO_MEMORY */
-MUST_USE enum status store_defragment_new(struct store_directory *directory,
-                                          struct store_state *state, uint64_t generation,
-                                          struct store_defragment **ret_defragment);
+enum status store_defragment_new(struct store_directory *directory, struct store_state *state,
+                                 uint64_t generation, struct store_defragment **ret_defragment);
 
 /* Copies a few megabytes. The last step sets `ret_state`, which the caller owns and which takes all
  * further flushes. The old state can be read until it is closed.
@@ -34,8 +33,8 @@ MUST_USE enum status store_defragment_new(struct store_directory *directory,
  * STATUS_IO, STATUS_NO_MEMORY
  *
  * After any of these the old state is still the current one. */
-MUST_USE enum status store_defragment_step(struct store_defragment *defragment,
-                                           struct store_state **ret_state);
+enum status store_defragment_step(struct store_defragment *defragment,
+                                  struct store_state **ret_state);
 
 /* Lets `state` count the file of `other` as free space, so that it refuses no puts while that file
  * is being freed. NULL ends that. From any thread. */

@@ -15,6 +15,6 @@ void store_occupy_member(const struct store_directory *directory);
  *
  * With `is_folder`, the empty file is `member/snap`. etcd's runbooks delete `member/` or its
  * contents, and `rm -f` would silently leave a file `member` in place. */
-MUST_USE enum status store_keep_etcd_out(const struct store_directory *directory, bool is_folder);
+enum status store_keep_etcd_out(const struct store_directory *directory, bool is_folder);
 
 #endif

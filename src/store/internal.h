@@ -45,10 +45,10 @@ struct store_state {
 };
 
 /* A random number that is not 0. STATUS_IO: the kernel gave none. */
-MUST_USE enum status store__random_id(uint64_t *ret_id);
+enum status store__random_id(uint64_t *ret_id);
 
 /* STATUS_BUSY: store_directory_set_aside() was interrupted. */
-MUST_USE enum status store__aside_check(struct store_directory *directory);
+enum status store__aside_check(struct store_directory *directory);
 
 /* The folder in which a restore builds its stores. It is removed when the restore has finished. */
 #define STORE_RESTORE_FOLDER "restore"
@@ -103,20 +103,17 @@ static inline bool store__log_has_failed(const struct store_log *log) {
     return log->has_failed || log->env->has_failed;
 }
 
-MUST_USE enum status store__log_head_read(struct store_reader *reader,
-                                          struct store_log_head *ret_head);
-MUST_USE enum status store__log_head_put(struct store_writer *writer,
-                                         const struct store_log_head *head);
+enum status store__log_head_read(struct store_reader *reader, struct store_log_head *ret_head);
+enum status store__log_head_put(struct store_writer *writer, const struct store_log_head *head);
 /* Write the meta records in one transaction, and set log->head. Statuses as for
  * store_log_write(). */
-MUST_USE enum status store__log_head_save(struct store_log *log, const struct store_log_head *head);
+enum status store__log_head_save(struct store_log *log, const struct store_log_head *head);
 
 /* Create a log without entries in `<directory>/<name>`, which must not exist. */
-MUST_USE enum status store__log_create(struct store_directory *directory, const char *name,
-                                       const struct store_log_head *head,
-                                       const struct store_note *notes, size_t note_count);
-MUST_USE enum status store__log_note_put(struct store_writer *writer,
-                                         const struct store_note *note);
+enum status store__log_create(struct store_directory *directory, const char *name,
+                              const struct store_log_head *head, const struct store_note *notes,
+                              size_t note_count);
+enum status store__log_note_put(struct store_writer *writer, const struct store_note *note);
 
 /* Open the file `commit` once the segments are read, and take its index if the log confirms it. */
 void store__log_commit_open(struct store_log *log);
@@ -124,13 +121,12 @@ void store__log_commit_close(struct store_log *log);
 
 /* Choose the counter and nonce of this start: one more than the last stored counter, and a random
  * number. */
-MUST_USE enum status store__log_start_draw(struct store_log *log, struct kv_identity *identity);
+enum status store__log_start_draw(struct store_log *log, struct kv_identity *identity);
 /* Store the nonce of start `counter`, which follows the last stored one. */
-MUST_USE enum status store__log_start_put(struct store_writer *writer, uint64_t counter,
-                                          uint64_t nonce);
+enum status store__log_start_put(struct store_writer *writer, uint64_t counter, uint64_t nonce);
 
 /* Write entry 1 of an empty log, with the configuration in head.bootstrap. */
-MUST_USE enum status store__log_write_bootstrap(struct store_log *log);
+enum status store__log_write_bootstrap(struct store_log *log);
 struct raft_configuration store__sole_voter(const struct kv_identity *identity, raft_index index);
 
 /* The newest configuration at or below an index, and the one before it, from the entries or else
@@ -141,35 +137,31 @@ struct store_log_configurations {
     raft_term newest_term; /* at most the term of its entry */
 };
 
-MUST_USE enum status store__log_configurations(struct store_log *log,
-                                               const struct store_cut_point *cut,
-                                               raft_index through,
-                                               struct store_log_configurations *ret_configurations);
+enum status store__log_configurations(struct store_log *log, const struct store_cut_point *cut,
+                                      raft_index through,
+                                      struct store_log_configurations *ret_configurations);
 
 /* ---- The log's segments (log/segments.c, log/recover.c) ------------------------------------ */
 
 /* Open the segments that head.segments names, remove all others, read their frames into `log`, and
  * make the last segment durable. On failure store_directory_problem() says what is wrong. */
-MUST_USE enum status store__log_segments_open(struct store_log *log,
-                                              struct store_directory *directory);
+enum status store__log_segments_open(struct store_log *log, struct store_directory *directory);
 void store__log_segments_close(struct store_log *log);
 /* Add `segment` as the newest one and take ownership of it. STATUS_NO_MEMORY. */
-MUST_USE enum status store__log_segments_add(struct store_log *log, struct store_segment *segment);
+enum status store__log_segments_add(struct store_log *log, struct store_segment *segment);
 
 /* Create the first segment of a new log. `ret_segments` is the value for head.segments. */
-MUST_USE enum status store__log_segments_create(const char *folder, uint64_t node,
-                                                size_t reserve_bytes,
-                                                struct store_segments *ret_segments);
+enum status store__log_segments_create(const char *folder, uint64_t node, size_t reserve_bytes,
+                                       struct store_segments *ret_segments);
 /* The same for a log without entries that takes another identity. Its next opening removes the
  * older segments, or this one if the head was not saved. */
-MUST_USE enum status store__log_segments_renew(const struct store_log *log,
-                                               struct store_log_head *head);
+enum status store__log_segments_renew(const struct store_log *log, struct store_log_head *head);
 /* Whether the folder has segments with frames. Removes those without. */
-MUST_USE enum status store__log_segments_exist(const char *folder, bool *ret_exist);
+enum status store__log_segments_exist(const char *folder, bool *ret_exist);
 
 /* Start a new segment for the next frames. After STATUS_DISK_FULL, STATUS_OVERLOAD or
  * STATUS_NO_MEMORY, the current segment is used further. */
-MUST_USE enum status store__log_segments_rotate(struct store_log *log);
+enum status store__log_segments_rotate(struct store_log *log);
 
 static inline struct store_segment *store__log_newest(const struct store_log *log) {
     return log->segments[log->segment_count - 1];
@@ -177,8 +169,8 @@ static inline struct store_segment *store__log_newest(const struct store_log *lo
 
 /* The place from which the frames are needed when `first` is the first entry that is kept. If
  * `first` follows the last entry, this is the place of the next frame. */
-MUST_USE enum status store__log_segments_start(struct store_log *log, raft_index first,
-                                               struct store_segments *ret_segments);
+enum status store__log_segments_start(struct store_log *log, raft_index first,
+                                      struct store_segments *ret_segments);
 /* Remove the segments before the first one that head.segments names. The caller does not hold the
  * mutex. */
 void store__log_segments_drop(struct store_log *log);
@@ -198,28 +190,26 @@ void store__defragment_remove(const struct store_directory *directory);
 
 /* Open a reader of a consistent state. While a flush is partly written, it waits for a few seconds.
  * STATUS_BUSY: the flush did not finish in that time. Otherwise as for store__reader_open(). */
-MUST_USE enum status store__state_reader_open(struct store_state *state,
-                                              struct store_reader *ret_reader);
+enum status store__state_reader_open(struct store_state *state, struct store_reader *ret_reader);
 /* The mark of a flush that is partly written: its applied index, or that only new versions of keys
  * are there yet. STATUS_NOT_FOUND: there is none. */
 #define STORE_VERSIONS_AHEAD ((raft_index)0)
 struct bytes store__mark_key(void);
-MUST_USE enum status store__mark_read(struct store_reader *reader, raft_index *ret_mark);
+enum status store__mark_read(struct store_reader *reader, raft_index *ret_mark);
 
 /* Whether this reader sees a partly written flush. */
-MUST_USE enum status store__state_is_mixed(struct store_reader *reader, bool *ret_is_mixed);
+enum status store__state_is_mixed(struct store_reader *reader, bool *ret_is_mixed);
 
 /* The most pages that a part of a flush adds. */
-MUST_USE enum status store__part_demand(const struct store_state *state,
-                                        const struct store_flush_part *part,
-                                        struct store_demand *ret_demand);
+enum status store__part_demand(const struct store_state *state, const struct store_flush_part *part,
+                               struct store_demand *ret_demand);
 
 /* Finish a flush that a crash interrupted. STATUS_CORRUPT: its redo journal is missing or
  * damaged. */
-MUST_USE enum status store__state_flush_finish(struct store_state *state);
+enum status store__state_flush_finish(struct store_state *state);
 
 /* The state's meta. STATUS_NOT_FOUND: none was written yet. */
-MUST_USE enum status store__state_meta_read(struct store_reader *reader, struct kv_meta *ret_meta);
+enum status store__state_meta_read(struct store_reader *reader, struct kv_meta *ret_meta);
 
 /* Build the sealed meta record in the caller's memory. */
 #define STORE_META_RECORD_BYTES (KV_SEAL_BYTES + KV_META_BYTES)
@@ -232,22 +222,21 @@ struct bytes store__state_meta_key(void);
 void store__state_name(uint64_t generation, char ret_name[STORE_STATE_NAME_BYTES]);
 
 /* Find the folder of any state, even one without a file in it. */
-MUST_USE enum status store__state_any(const struct store_directory *directory, bool *ret_is_found,
-                                      uint64_t *ret_generation);
+enum status store__state_any(const struct store_directory *directory, bool *ret_is_found,
+                             uint64_t *ret_generation);
 /* Whether the directory has a state of any generation. */
-MUST_USE enum status store__state_exists(const struct store_directory *directory, bool *ret_exists);
+enum status store__state_exists(const struct store_directory *directory, bool *ret_exists);
 /* The state that the log names keeps its folder until the log names another. So if that folder is
  * gone and a later state exists, the log is an older copy, and the later state is the current
  * one. */
-MUST_USE enum status store__state_current(const struct store_directory *directory, uint64_t named,
-                                          uint64_t *ret_generation);
+enum status store__state_current(const struct store_directory *directory, uint64_t named,
+                                 uint64_t *ret_generation);
 /* Before the next state is built: removes an earlier attempt. If the current state was lost, it
  * gets an empty folder, so that an interrupted attempt is not taken for it. */
-MUST_USE enum status store__state_prepare(const struct store_directory *directory,
-                                          uint64_t generation);
+enum status store__state_prepare(const struct store_directory *directory, uint64_t generation);
 /* Remove the state of one generation, or all states but one. It is fine if there is none. */
 enum status store__state_remove(const struct store_directory *directory, uint64_t generation);
-MUST_USE enum status store__state_remove_others(struct store_directory *directory,
-                                                uint64_t generation, bool *ret_has_removed);
+enum status store__state_remove_others(struct store_directory *directory, uint64_t generation,
+                                       bool *ret_has_removed);
 
 #endif

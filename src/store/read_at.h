@@ -9,10 +9,10 @@
 #include <stdint.h>
 
 /* Read exactly `len` bytes. STATUS_CORRUPT: the file is shorter. STATUS_IO. */
-MUST_USE enum status store__read_at(int fd, uint64_t offset, void *memory, size_t len);
+enum status store__read_at(int fd, uint64_t offset, void *memory, size_t len);
 
 /* The same for at least `needed` bytes, and up to `wanted`. */
-MUST_USE enum status store__read_some_at(int fd, uint64_t offset, void *memory, size_t needed,
-                                         size_t wanted, size_t *ret_len);
+enum status store__read_some_at(int fd, uint64_t offset, void *memory, size_t needed, size_t wanted,
+                                size_t *ret_len);
 
 #endif

@@ -29,15 +29,14 @@ uint64_t store__disk_free_bytes(int fd);
 /* Allocate blocks for the bytes `from` to `bytes` of the file, holes included, and make the file at
  * least `bytes` long. Does not touch what is before `from`. Statuses as for
  * store__reserve_extend(). */
-MUST_USE enum status store__reserve_open(struct store_reserve *reserve, int fd, uint64_t from,
-                                         uint64_t bytes);
+enum status store__reserve_open(struct store_reserve *reserve, int fd, uint64_t from,
+                                uint64_t bytes);
 
 /* Make sure that the first `bytes` of the file have blocks; `used` of them are already written.
  * Makes no system call if they have. From any thread.
  *
  * STATUS_DISK_FULL  the disk has no space for them.
  * STATUS_IO         the device failed. */
-MUST_USE enum status store__reserve_extend(struct store_reserve *reserve, uint64_t bytes,
-                                           uint64_t used);
+enum status store__reserve_extend(struct store_reserve *reserve, uint64_t bytes, uint64_t used);
 
 #endif

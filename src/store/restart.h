@@ -17,8 +17,8 @@ struct restart_timing {
  * campaign nor vote for the longest of them. `ret_declared_ms` is the longest one announced before
  * this start; 0: the node belonged to no cluster, so it announced none. STATUS_CORRUPT, and as for
  * store_log_write(). */
-MUST_USE enum status restart_declare(struct store_log *log, const struct kv_identity *identity,
-                                     uint64_t timeout_ms, uint64_t *ret_declared_ms);
+enum status restart_declare(struct store_log *log, const struct kv_identity *identity,
+                            uint64_t timeout_ms, uint64_t *ret_declared_ms);
 
 /* The Raft engine's configuration. It borrows `runs`. */
 struct raft_config restart_config(const struct store_log_summary *log, const struct kv_meta *state,

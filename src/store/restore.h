@@ -33,27 +33,26 @@ struct store_restore;
 
 /* store_directory_open() for a restore. A directory without data is marked as being restored before
  * anything else is created in it, and a missing one appears with that mark. */
-MUST_USE enum status store_restore_open(const char *path, struct store_directory **ret_directory);
+enum status store_restore_open(const char *path, struct store_directory **ret_directory);
 
 /* `directory` NULL: only check a stream. `name` NULL: the first start names the node.
  *
  * STATUS_BUSY  the directory has a log or a state, or store_directory_set_aside() was
  *              interrupted. */
-MUST_USE enum status store_restore_new(struct store_directory *directory, const char *name,
-                                       struct store_restore **ret_restore);
+enum status store_restore_new(struct store_directory *directory, const char *name,
+                              struct store_restore **ret_restore);
 
 /* Like store_restore_new(), for a directory that has data. The old data stays in use until
  * store_restore_install() sets it aside. */
-MUST_USE enum status store_restore_new_replacing(struct store_directory *directory,
-                                                 const char *name,
-                                                 struct store_restore **ret_restore);
+enum status store_restore_new_replacing(struct store_directory *directory, const char *name,
+                                        struct store_restore **ret_restore);
 
 /* Finish a replacement that was interrupted after the new data was complete; otherwise do nothing.
  * A server calls it before it opens the log. */
-MUST_USE enum status store_restore_resume(struct store_directory *directory);
+enum status store_restore_resume(struct store_directory *directory);
 
 /* A state that is only read and never installed, in an unlinked file in temporary_directory(). */
-MUST_USE enum status store_restore_new_scratch(struct store_restore **ret_restore);
+enum status store_restore_new_scratch(struct store_restore **ret_restore);
 
 void store_restore_free(struct store_restore *restore);
 
@@ -69,44 +68,42 @@ void store_restore_omit_keys(struct store_restore *restore);
 
 /* Process the next bytes of a stream. STATUS_CORRUPT: not a snapshot stream, or corrupt.
  * STATUS_UNSUPPORTED: a newer version wrote it. Further calls return the same failure. */
-MUST_USE enum status store_restore_write(struct store_restore *restore, struct bytes chunk);
+enum status store_restore_write(struct store_restore *restore, struct bytes chunk);
 /* STATUS_CORRUPT: the stream is incomplete. */
-MUST_USE enum status store_restore_end_stream(struct store_restore *restore,
-                                              struct store_snapshot_info *ret_info);
+enum status store_restore_end_stream(struct store_restore *restore,
+                                     struct store_snapshot_info *ret_info);
 
 struct store_survivor;
 /* `progress` receives each record. STATUS_CORRUPT: as for store_survivor_check(). */
-MUST_USE enum status store_restore_copy(struct store_restore *restore,
-                                        struct store_survivor *survivor, kv_sink *progress,
-                                        void *context);
+enum status store_restore_copy(struct store_restore *restore, struct store_survivor *survivor,
+                               kv_sink *progress, void *context);
 
-MUST_USE enum status store_restore_empty(struct store_restore *restore);
+enum status store_restore_empty(struct store_restore *restore);
 
 /* ---- Changes, once there is a base --------------------------------------------------------- */
 
 /* Apply the entry after the last applied one. STATUS_CORRUPT: it is another entry, or cannot be
  * decoded. STATUS_UNSUPPORTED: a newer version wrote it. */
-MUST_USE enum status store_restore_apply(struct store_restore *restore,
-                                         const struct raft_entry *entry);
+enum status store_restore_apply(struct store_restore *restore, const struct raft_entry *entry);
 
 /* For reads, for kv_machine_meta() and for kv/load.h. Call store_restore_make_room() after each
  * change, which invalidates what was borrowed from the machine. */
 struct kv_machine *store_restore_machine(struct store_restore *restore);
-MUST_USE enum status store_restore_make_room(struct store_restore *restore);
+enum status store_restore_make_room(struct store_restore *restore);
 
 /* Flush the state, and return its size as the storage quota counts it. */
-MUST_USE enum status store_restore_measure(struct store_restore *restore, uint64_t *ret_bytes);
+enum status store_restore_measure(struct store_restore *restore, uint64_t *ret_bytes);
 
 /* kv_load_version() into an empty base, before any other change. After the last version, call
  * store_restore_end_versions(). */
-MUST_USE enum status store_restore_version(struct store_restore *restore,
-                                           const struct kv_loaded_version *version);
-MUST_USE enum status store_restore_end_versions(struct store_restore *restore);
+enum status store_restore_version(struct store_restore *restore,
+                                  const struct kv_loaded_version *version);
+enum status store_restore_end_versions(struct store_restore *restore);
 
 /* Add `amount` to the revision and compact there, so that every watcher learns that it has missed
  * changes. Keys keep their revisions. All logins end. STATUS_INVALID: the revision would exceed
  * KV_LOAD_REVISION_MAX. */
-MUST_USE enum status store_restore_bump(struct store_restore *restore, int64_t amount);
+enum status store_restore_bump(struct store_restore *restore, int64_t amount);
 
 /* ---- The result ---------------------------------------------------------------------------- */
 
@@ -135,15 +132,14 @@ enum store_restore_role {
 };
 
 /* Make the directory usable, durably. The machine is gone afterwards. */
-MUST_USE enum status store_restore_install(struct store_restore *restore,
-                                           enum store_restore_role role);
+enum status store_restore_install(struct store_restore *restore, enum store_restore_role role);
 
 /* The folder in which a replacement has set the old data aside; empty: none. */
 const char *store_restore_aside(const struct store_restore *restore);
 
 /* For an unchanged stream: end it, and install it as STORE_RESTORE_SHARED if there is a
  * directory. */
-MUST_USE enum status store_restore_finish(struct store_restore *restore,
-                                          struct store_snapshot_info *ret_info);
+enum status store_restore_finish(struct store_restore *restore,
+                                 struct store_snapshot_info *ret_info);
 
 #endif

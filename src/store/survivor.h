@@ -27,27 +27,26 @@ struct store_survivor_info {
  * STATUS_NOT_FOUND    it has no log.
  * STATUS_CORRUPT      the log's meta records are corrupt.
  * STATUS_UNSUPPORTED  a newer version wrote it. */
-MUST_USE enum status store_survivor_open(const char *path, bool is_locked,
-                                         struct store_survivor **ret_survivor);
+enum status store_survivor_open(const char *path, bool is_locked,
+                                struct store_survivor **ret_survivor);
 void store_survivor_close(struct store_survivor *survivor);
 
 const struct store_survivor_info *store_survivor_info(const struct store_survivor *survivor);
 const char *store_survivor_problem(const struct store_survivor *survivor);
 
 /* Read and check the whole state. `ret_bytes` is the size of its records. STATUS_CORRUPT. */
-MUST_USE enum status store_survivor_check(struct store_survivor *survivor, struct kv_meta *ret_meta,
-                                          uint64_t *ret_bytes);
+enum status store_survivor_check(struct store_survivor *survivor, struct kv_meta *ret_meta,
+                                 uint64_t *ret_bytes);
 
 /* The revision of the last flush, even if the rest of the state is corrupt. STATUS_CORRUPT. */
-MUST_USE enum status store_survivor_revision(struct store_survivor *survivor,
-                                             int64_t *ret_revision);
+enum status store_survivor_revision(struct store_survivor *survivor, int64_t *ret_revision);
 
 /* Treat the state as empty from now on, for a log that begins with entry 1. */
 void store_survivor_ignore_state(struct store_survivor *survivor);
 
 /* store_log_read() from `first` to the last entry, committed or not. */
-MUST_USE enum status store_survivor_entries(struct store_survivor *survivor, raft_index first,
-                                            kv_entry_visit *visit, void *context);
+enum status store_survivor_entries(struct store_survivor *survivor, raft_index first,
+                                   kv_entry_visit *visit, void *context);
 
 /* Which version wrote a directory. Changes nothing, unlike store_log_open(). */
 enum store_format {

@@ -138,7 +138,7 @@ void sim_disk_write_note(struct sim_disk *disk, const struct sim_note *note);
 void sim_disk_recall_note(const struct sim_disk *disk, raft_id id, struct start_history *memory);
 
 /* state.c: write a part of a flush; the process is killed in one; what a start finds. */
-MUST_USE enum status sim_disk_write_flush(struct sim_disk *disk, struct replica_flush *flush);
+enum status sim_disk_write_flush(struct sim_disk *disk, struct replica_flush *flush);
 void sim_disk_flush_halfway(struct sim_disk *disk);
 void sim_disk_find_state(struct sim_disk *disk, uint64_t generation);
 

@@ -30,8 +30,8 @@ void sim_stores_remove(size_t end);
 
 /* What a start does: store_log_open(). In the simulation the node is called `id`, whatever identity
  * its directory has. STATUS_CORRUPT. */
-MUST_USE enum status sim_store_open(struct sim_store *store, raft_id id,
-                                    struct store_log_summary *ret_summary);
+enum status sim_store_open(struct sim_store *store, raft_id id,
+                           struct store_log_summary *ret_summary);
 /* The process ends, killed or not; what was not synced stays in the page cache. */
 void sim_store_close(struct sim_store *store);
 
@@ -39,34 +39,32 @@ void sim_store_close(struct sim_store *store);
 const char *sim_store_problem(const struct sim_store *store);
 
 /* The functions of kv.h, on this store. */
-MUST_USE enum status sim_store_write(struct sim_store *store,
-                                     const struct kv_log_batch *const *batches, size_t count);
+enum status sim_store_write(struct sim_store *store, const struct kv_log_batch *const *batches,
+                            size_t count);
 void sim_store_publish_commit(struct sim_store *store);
-MUST_USE enum status sim_store_found(struct sim_store *store,
-                                     const struct raft_configuration *configuration);
-MUST_USE enum status sim_store_join(struct sim_store *store);
-MUST_USE enum status sim_store_cut(struct sim_store *store, raft_index through,
-                                   raft_index *ret_first);
-MUST_USE enum status sim_store_install(struct sim_store *store,
-                                       const struct store_log_install *install,
-                                       struct store_log_installed *ret_installed);
-MUST_USE enum status sim_store_declare(struct sim_store *store, const struct kv_identity *identity,
-                                       uint64_t timeout_ms, uint64_t *ret_declared_ms);
+enum status sim_store_found(struct sim_store *store,
+                            const struct raft_configuration *configuration);
+enum status sim_store_join(struct sim_store *store);
+enum status sim_store_cut(struct sim_store *store, raft_index through, raft_index *ret_first);
+enum status sim_store_install(struct sim_store *store, const struct store_log_install *install,
+                              struct store_log_installed *ret_installed);
+enum status sim_store_declare(struct sim_store *store, const struct kv_identity *identity,
+                              uint64_t timeout_ms, uint64_t *ret_declared_ms);
 
 /* The state: after the log, or in place of another generation. */
-MUST_USE enum status sim_store_open_state(struct sim_store *store, uint64_t generation,
-                                          struct kv_meta *ret_meta);
-MUST_USE enum status sim_store_flush(struct sim_store *store, const struct kv_flush *flush,
-                                     bool *ret_is_done);
+enum status sim_store_open_state(struct sim_store *store, uint64_t generation,
+                                 struct kv_meta *ret_meta);
+enum status sim_store_flush(struct sim_store *store, const struct kv_flush *flush,
+                            bool *ret_is_done);
 /* Whether its records are those that its meta record counts. */
 bool sim_store_is_sound(struct sim_store *store);
 /* Its first generation is to be made anew from the log; the store is closed. */
 void sim_store_forget_state(struct sim_store *store);
 
 /* Not while a flush is halfway. */
-MUST_USE enum status sim_store_save(struct sim_store *store, struct sim_saved *stream);
-MUST_USE enum status sim_store_build(struct sim_store *store, uint64_t generation,
-                                     const struct sim_saved *stream);
+enum status sim_store_save(struct sim_store *store, struct sim_saved *stream);
+enum status sim_store_build(struct sim_store *store, uint64_t generation,
+                            const struct sim_saved *stream);
 
 /* Another one with the same files; both are closed. */
 void sim_store_copy(struct sim_store *copy, size_t number, const struct sim_store *store);

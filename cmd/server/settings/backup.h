@@ -14,7 +14,7 @@ bool settings__is_retention(const char *text);
 
 /* Validate the URL, the keys and the AWS_* variables. Only with `tries_store` are the
  * store, its credentials and the key file accessed: a node must start without them. */
-MUST_USE enum status settings__check_backup(const struct settings *s, bool tries_store,
-                                            char ret_error[SETTINGS_ERROR_BYTES_MAX]);
+enum status settings__check_backup(const struct settings *s, bool tries_store,
+                                   char ret_error[SETTINGS_ERROR_BYTES_MAX]);
 
 #endif

@@ -36,15 +36,14 @@ struct bolt_bucket {
  *
  * STATUS_UNSUPPORTED  not a file of bbolt, or of a version that is not known.
  * STATUS_CORRUPT      damaged, or cut short. */
-MUST_USE enum status bolt_open(struct bytes bytes, struct bolt_file *ret_file,
-                               const char **ret_problem);
+enum status bolt_open(struct bytes bytes, struct bolt_file *ret_file, const char **ret_problem);
 
 /* A bucket of the outermost one.
  *
  * STATUS_NOT_FOUND  there is none of that name.
  * STATUS_CORRUPT    a page on the way to it is damaged. */
-MUST_USE enum status bolt_bucket_find(const struct bolt_file *file, const char *name,
-                                      struct bolt_bucket *ret_bucket);
+enum status bolt_bucket_find(const struct bolt_file *file, const char *name,
+                             struct bolt_bucket *ret_bucket);
 
 /* What a walk is shown, borrowed from the file. A status that is not STATUS_OK ends the walk. */
 typedef enum status bolt_visit(void *context, struct bytes key, struct bytes value);
@@ -53,9 +52,8 @@ typedef enum status bolt_visit(void *context, struct bytes key, struct bytes val
  * is damaged. Buckets inside of it are left out. Returns the status that ended it, or:
  *
  * STATUS_CORRUPT  a page is damaged. What was visited before may be, too. */
-MUST_USE enum status bolt_bucket_each(const struct bolt_file *file,
-                                      const struct bolt_bucket *bucket, bolt_visit *visit,
-                                      void *context);
+enum status bolt_bucket_each(const struct bolt_file *file, const struct bolt_bucket *bucket,
+                             bolt_visit *visit, void *context);
 
 /* Makes these bytes of a view keep their content, whatever is written to the file later. */
 typedef void bolt_pin(struct bytes part);

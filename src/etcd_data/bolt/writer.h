@@ -25,19 +25,18 @@ struct bolt_writer;
 
 /* `plan` NULL: make one, and do not call `sink`. STATUS_NO_MEMORY, or what the sink returned,
  * here and below. */
-MUST_USE enum status bolt_writer_new(const struct bolt_plan *plan, bolt_sink *sink, void *context,
-                                     struct bolt_writer **ret_writer);
+enum status bolt_writer_new(const struct bolt_plan *plan, bolt_sink *sink, void *context,
+                            struct bolt_writer **ret_writer);
 void bolt_writer_free(struct bolt_writer *writer);
 
 /* Begin a bucket, and end the one before it. `name` is borrowed until the end; 16 buckets at
  * most, in any order. */
-MUST_USE enum status bolt_writer_bucket(struct bolt_writer *writer, const char *name);
+enum status bolt_writer_bucket(struct bolt_writer *writer, const char *name);
 
 /* Put a key that is greater than all others of the bucket. */
-MUST_USE enum status bolt_writer_put(struct bolt_writer *writer, struct bytes key,
-                                     struct bytes value);
+enum status bolt_writer_put(struct bolt_writer *writer, struct bytes key, struct bytes value);
 
 /* The last bytes. STATUS_CORRUPT: not the same was put as for the plan. */
-MUST_USE enum status bolt_writer_finish(struct bolt_writer *writer, struct bolt_plan *ret_plan);
+enum status bolt_writer_finish(struct bolt_writer *writer, struct bolt_plan *ret_plan);
 
 #endif

@@ -43,8 +43,8 @@ grpc_slice rpc__chunk_encode(struct bytes chunk);
 #define RPC__STATUS_BYTES_MAX ((size_t)3072)
 size_t rpc__status_encode(const struct node_status *status, uint8_t data[RPC__STATUS_BYTES_MAX]);
 /* Truncates long texts. STATUS_CORRUPT: the body is not that message. */
-MUST_USE enum status rpc__status_decode(struct bytes body, struct node_status *ret_status,
-                                        char *ret_version, size_t version_size);
+enum status rpc__status_decode(struct bytes body, struct node_status *ret_status, char *ret_version,
+                               size_t version_size);
 
 /* Whether `body` is a message at all, for requests without fields. */
 bool rpc__decode_empty(struct bytes body);

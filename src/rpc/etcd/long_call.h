@@ -63,7 +63,6 @@ void rpc__long_call_wait(struct rpc__long_call *call, const struct kv_span *span
                          bool is_for_deletes);
 
 /* Send a message of the method. STATUS_OVERLOAD as in rpc__stream_send(). */
-MUST_USE enum status rpc__long_call_send(struct rpc__long_call *call,
-                                         const struct kv_response *response);
+enum status rpc__long_call_send(struct rpc__long_call *call, const struct kv_response *response);
 
 #endif

@@ -59,7 +59,7 @@ struct rpc__frame {
 };
 
 /* STATUS_CORRUPT: malformed, or beyond a bound. One thread at a time. */
-MUST_USE enum status rpc__exchange_frame(struct rpc__exchange *exchange, size_t index,
-                                         struct rpc__frame *ret_frame);
+enum status rpc__exchange_frame(struct rpc__exchange *exchange, size_t index,
+                                struct rpc__frame *ret_frame);
 
 #endif

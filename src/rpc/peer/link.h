@@ -192,11 +192,10 @@ struct rpc__out_frame *rpc__out_frame_new(grpc_slice slice);
 void rpc__out_frame_free(struct rpc__out_frame *frame);
 /* With the lock: queue a frame, which stays the caller's unless the status is STATUS_OK. Nothing is
  * sent. Statuses as in nodes.h. */
-MUST_USE enum status rpc__link_put(struct rpc_link *link, struct rpc__out_frame *frame,
-                                   enum rpc__out_kind kind);
+enum status rpc__link_put(struct rpc_link *link, struct rpc__out_frame *frame,
+                          enum rpc__out_kind kind);
 /* Without the lock: queues `slice`, which it takes, and starts sending. */
-MUST_USE enum status rpc__link_queue(struct rpc_link *link, grpc_slice slice,
-                                     enum rpc__out_kind kind);
+enum status rpc__link_queue(struct rpc_link *link, grpc_slice slice, enum rpc__out_kind kind);
 /* With the lock. */
 bool rpc__link_has_frames(struct rpc_link *link);
 /* With the lock: what goes next, as one message; NULL: nothing waits. The caller owns it, and fills

@@ -33,15 +33,15 @@ void rpc__blocking_on_free(struct rpc__stream *stream);
  *
  * STATUS_TIMEOUT  nothing came for timeout_ms.
  * STATUS_ABORTED  the client is gone, or the server stops. */
-MUST_USE enum status rpc__blocking_read(struct rpc__blocking *blocking, uint64_t timeout_ms,
-                                        grpc_slice *ret_message, bool *ret_has_message);
+enum status rpc__blocking_read(struct rpc__blocking *blocking, uint64_t timeout_ms,
+                               grpc_slice *ret_message, bool *ret_has_message);
 
 /* Send a message once the one before is away. While it waits, `is_to_give_up` is asked ten times a
  * second whether the client should be.
  *
  * STATUS_ABORTED  the client is gone or was given up, or the server stops. */
-MUST_USE enum status rpc__blocking_write(struct rpc__blocking *blocking, grpc_slice message,
-                                         bool (*is_to_give_up)(struct rpc__blocking *blocking,
-                                                               uint64_t waited_ms));
+enum status rpc__blocking_write(struct rpc__blocking *blocking, grpc_slice message,
+                                bool (*is_to_give_up)(struct rpc__blocking *blocking,
+                                                      uint64_t waited_ms));
 
 #endif

@@ -55,6 +55,6 @@ void rpc_json_printer_free(struct rpc_json_printer *printer);
  *
  * STATUS_BUSY     more follows.
  * STATUS_INVALID  it is not that message. */
-MUST_USE enum status rpc_json_printer_step(struct rpc_json_printer *printer);
+enum status rpc_json_printer_step(struct rpc_json_printer *printer);
 
 #endif

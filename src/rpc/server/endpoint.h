@@ -5,8 +5,7 @@
 #include "rpc/server/call.h"
 
 /* Binds the listeners; on failure, as rpc_server_new(), none stays bound. */
-MUST_USE enum status rpc__ports_bind(struct rpc_server *server,
-                                     const struct rpc_server_config *config);
+enum status rpc__ports_bind(struct rpc_server *server, const struct rpc_server_config *config);
 void rpc__ports_start(struct rpc_server *server);
 void rpc__ports_close(struct rpc_server *server);
 /* After the queues are made. */

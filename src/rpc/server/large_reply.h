@@ -34,7 +34,7 @@ enum admission_class rpc_large_reply_class(const struct rpc_call *call, size_t b
  * for it with a large reply, and then call rpc_large_reply_resume_write(). */
 MUST_USE bool rpc_call_reserve_response(struct rpc_call *call, size_t bytes);
 /* Passes the granted memory to the call, and the call to on_request(), whose status it returns. */
-MUST_USE enum status rpc_large_reply_resume_write(struct rpc_large_reply *reply);
+enum status rpc_large_reply_resume_write(struct rpc_large_reply *reply);
 
 /* `is_local` as in struct kv_response. Until the reply has run, rpc_reply() may still be used. */
 void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, bool is_local);

@@ -116,12 +116,11 @@ bool rpc__stream_may_call(const struct rpc__stream *stream, size_t unanswered);
  * STATUS_OVERLOAD     enough is queued; nothing was added, and on_room() will be called. A stream
  *                     with nothing queued takes any message, unless it awaits rpc__stream_permit().
  * STATUS_UNAVAILABLE  the stream is ending or over. */
-MUST_USE enum status rpc__stream_send(struct rpc__stream *stream, const grpc_slice *pieces,
-                                      size_t count);
+enum status rpc__stream_send(struct rpc__stream *stream, const grpc_slice *pieces, size_t count);
 
 /* What follows a message that was taken, and must not be missing: is queued however much is. */
-MUST_USE enum status rpc__stream_send_rest(struct rpc__stream *stream, const grpc_slice *pieces,
-                                           size_t count);
+enum status rpc__stream_send_rest(struct rpc__stream *stream, const grpc_slice *pieces,
+                                  size_t count);
 
 /* The same for the response to a message that was received. Takes the reference to `message`. */
 void rpc__stream_respond(struct rpc__stream *stream, grpc_slice message);

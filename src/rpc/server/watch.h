@@ -81,9 +81,8 @@ void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
 void rpc__watch_pieces_add(struct rpc__watch_pieces *pieces, grpc_slice piece);
 
 /* Like the API's send(), for an answer that `is_part`. */
-MUST_USE enum status rpc__watch_parts_send(struct rpc_watch *watch,
-                                           const struct watch_answer *answer,
-                                           const struct rpc__watch_pieces *pieces);
+enum status rpc__watch_parts_send(struct rpc_watch *watch, const struct watch_answer *answer,
+                                  const struct rpc__watch_pieces *pieces);
 void rpc__watch_parts_clear(struct rpc__watch_parts *parts);
 
 #endif

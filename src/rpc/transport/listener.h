@@ -22,8 +22,8 @@ struct rpc__listener;
  *
  * STATUS_BUSY     a port is taken.
  * STATUS_INVALID  one is not host:port, or not an address of this host, or not allowed. */
-MUST_USE enum status rpc__listener_new(const char *addresses, bool has_small_segments,
-                                       struct rpc__listener **ret_listener);
+enum status rpc__listener_new(const char *addresses, bool has_small_segments,
+                              struct rpc__listener **ret_listener);
 
 /* The bound port of the first address; 0 for a Unix socket. */
 int rpc__listener_port(const struct rpc__listener *listener);

@@ -18,8 +18,7 @@ struct rpc__socket_file {
  *
  * STATUS_BUSY     another process listens there.
  * STATUS_INVALID  the path is another kind of file, or cannot be created. */
-MUST_USE enum status rpc__socket_file_listen(struct rpc__socket_file *file, const char *path,
-                                             int *ret_fd);
+enum status rpc__socket_file_listen(struct rpc__socket_file *file, const char *path, int *ret_fd);
 
 /* Removes the file, unless another has replaced it. Call it before the descriptor is closed. */
 void rpc__socket_file_remove(const struct rpc__socket_file *file);

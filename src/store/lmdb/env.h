@@ -72,20 +72,19 @@ struct store_env_options {
  * STATUS_CORRUPT, STATUS_UNSUPPORTED, STATUS_DISK_FULL, STATUS_IO
  *
  * After any of these store_directory_problem() says more. */
-MUST_USE enum status store__env_open(struct store_directory *directory, const char *name,
-                                     const struct store_env_options *options,
-                                     struct store_env **ret_env);
+enum status store__env_open(struct store_directory *directory, const char *name,
+                            const struct store_env_options *options, struct store_env **ret_env);
 void store__env_close(struct store_env *env);
 
 /* Make a draft durable. STATUS_IO: what is on the disk is unknown. */
-MUST_USE enum status store__env_settle(struct store_env *env);
+enum status store__env_settle(struct store_env *env);
 /* The same, and sync each commit from now on. */
-MUST_USE enum status store__env_end_draft(struct store_env *env);
+enum status store__env_end_draft(struct store_env *env);
 
 /* Check `path`, the file of the environment `name`, completely. A missing file is fine.
  * STATUS_CORRUPT: also when the disk cannot read it. */
-MUST_USE enum status store__env_prove(struct store_directory *directory, const char *name,
-                                      const char *path, const struct store_env_options *options);
+enum status store__env_prove(struct store_directory *directory, const char *name, const char *path,
+                             const struct store_env_options *options);
 
 /* Whether the checksums of the file's pages are known, and it uses at least `bytes_min`. */
 bool store__env_is_known(const char *path, const struct store_sums *sums, uint64_t bytes_min);
@@ -117,7 +116,7 @@ void store__store_watch(struct MDB_env *mdb);
 
 /* STATUS_UNSUPPORTED: the LMDB library that was loaded writes another file format, or is unsafe
  * with pages of this size. */
-MUST_USE enum status store__library_check(struct store_directory *directory, size_t page_bytes);
+enum status store__library_check(struct store_directory *directory, size_t page_bytes);
 /* The page size of an LMDB file; that of the host, which a new file gets, if it has none. */
 size_t store__file_page_bytes(const char *path);
 
@@ -125,8 +124,8 @@ size_t store__file_page_bytes(const char *path);
  * calls it corrupt, the library is at fault, and nothing may be repaired. Take the count of this
  * thread before such an opening; afterwards the verdict turns its STATUS_CORRUPT into STATUS_IO. */
 uint64_t store__library_complaints(void);
-MUST_USE enum status store__library_verdict(struct store_directory *directory, enum status status,
-                                            uint64_t complaints_before);
+enum status store__library_verdict(struct store_directory *directory, enum status status,
+                                   uint64_t complaints_before);
 
 /* After LMDB has failed on an open file: checks all its pages. If they are valid, logs the
  * library's version and returns true. Commits of another thread meanwhile can make it return
@@ -158,8 +157,8 @@ uint64_t store__env_leaf_pages(const struct store_env *env, size_t leaf_bytes);
 
 /* Allocate space for `demand` and, unless the write is essential, for the reserve beyond it. From
  * any thread. STATUS_DISK_FULL: nothing may be written. */
-MUST_USE enum status store__env_make_room(struct store_env *env, const struct store_demand *demand,
-                                          bool is_essential);
+enum status store__env_make_room(struct store_env *env, const struct store_demand *demand,
+                                 bool is_essential);
 
 /* The space left for records before the reserve is needed. `large_bytes` counts records with
  * overflow pages. Reads the list of free pages when the disk is nearly full. From any thread. */
@@ -168,7 +167,7 @@ struct kv_room store__env_room(struct store_env *env);
 /* Return the blocks of the reusable pages and of the reserve to the file system. Until they are
  * allocated again, each write checks the disk's free space instead. From the thread that writes.
  * STATUS_DISK_FULL: they are fewer than `bytes_min`, or the file system cannot do it. */
-MUST_USE enum status store__env_lend_space(struct store_env *env, uint64_t bytes_min);
+enum status store__env_lend_space(struct store_env *env, uint64_t bytes_min);
 /* Allocate them again, now or as soon as the disk has space. */
 void store__env_reclaim_space(struct store_env *env);
 
@@ -186,18 +185,18 @@ struct store_reader {
     struct MDB_cursor *cursor;
 };
 
-MUST_USE enum status store__reader_open(struct store_env *env, struct store_reader *ret_reader);
-MUST_USE enum status store__reader_renew(struct store_reader *reader);
+enum status store__reader_open(struct store_env *env, struct store_reader *ret_reader);
+enum status store__reader_renew(struct store_reader *reader);
 void store__reader_close(struct store_reader *reader);
 
-MUST_USE enum status store__reader_get(struct store_reader *reader, struct bytes key,
-                                       struct bytes *ret_record);
+enum status store__reader_get(struct store_reader *reader, struct bytes key,
+                              struct bytes *ret_record);
 /* The first record at or after `key`; the next record. Who steps through the whole file does not
  * fill this process's memory with it: now and then its pages are dropped. */
-MUST_USE enum status store__reader_seek(struct store_reader *reader, struct bytes key,
-                                        struct bytes *ret_key, struct bytes *ret_record);
-MUST_USE enum status store__reader_next(struct store_reader *reader, struct bytes *ret_key,
-                                        struct bytes *ret_record);
+enum status store__reader_seek(struct store_reader *reader, struct bytes key, struct bytes *ret_key,
+                               struct bytes *ret_record);
+enum status store__reader_next(struct store_reader *reader, struct bytes *ret_key,
+                               struct bytes *ret_record);
 uint64_t store__reader_count(struct store_reader *reader); /* records */
 
 /* ---- Writing ------------------------------------------------------------------------------- */
@@ -212,24 +211,23 @@ struct store_writer {
 
 /* Allocates disk space, then begins the transaction. STATUS_DISK_FULL: it was not begun, nothing
  * changed. STATUS_IO: also when an earlier commit failed. */
-MUST_USE enum status store__writer_begin(struct store_env *env, const struct store_demand *demand,
-                                         bool is_essential, struct store_writer *ret_writer);
-MUST_USE enum status store__writer_put(struct store_writer *writer, struct bytes key,
-                                       struct bytes record);
+enum status store__writer_begin(struct store_env *env, const struct store_demand *demand,
+                                bool is_essential, struct store_writer *ret_writer);
+enum status store__writer_put(struct store_writer *writer, struct bytes key, struct bytes record);
 /* Reserve `len` bytes for a record whose key is greater than all others. The caller fills them
  * before the next call. */
-MUST_USE enum status store__writer_append(struct store_writer *writer, struct bytes key, size_t len,
-                                          uint8_t **ret_record);
+enum status store__writer_append(struct store_writer *writer, struct bytes key, size_t len,
+                                 uint8_t **ret_record);
 /* The same for any key. STATUS_DISK_FULL: a large record would lie beyond the allocated blocks of
  * the file; the caller must end the transaction. */
-MUST_USE enum status store__writer_place(struct store_writer *writer, struct bytes key, size_t len,
-                                         uint8_t **ret_record);
-MUST_USE enum status store__writer_get(struct store_writer *writer, struct bytes key,
-                                       struct bytes *ret_record);
+enum status store__writer_place(struct store_writer *writer, struct bytes key, size_t len,
+                                uint8_t **ret_record);
+enum status store__writer_get(struct store_writer *writer, struct bytes key,
+                              struct bytes *ret_record);
 /* STATUS_NOT_FOUND: there was none. */
-MUST_USE enum status store__writer_delete(struct store_writer *writer, struct bytes key);
+enum status store__writer_delete(struct store_writer *writer, struct bytes key);
 /* The record that store__writer_get() has just found. */
-MUST_USE enum status store__writer_delete_found(struct store_writer *writer);
+enum status store__writer_delete_found(struct store_writer *writer);
 
 /* Borrowed until the next write. */
 struct store_successor {
@@ -239,12 +237,12 @@ struct store_successor {
 };
 
 /* The first record at or after `key`. STATUS_NOT_FOUND: there is none. */
-MUST_USE enum status store__writer_successor(struct store_writer *writer, struct bytes key,
-                                             struct store_successor *ret_next);
+enum status store__writer_successor(struct store_writer *writer, struct bytes key,
+                                    struct store_successor *ret_next);
 
 /* End the transaction. If `so_far` is STATUS_OK, commit and sync; otherwise abort. Returns the
  * first status that is not OK. Then nothing was written, except after STATUS_IO, when that is
  * unknown. */
-MUST_USE enum status store__writer_end(struct store_writer *writer, enum status so_far);
+enum status store__writer_end(struct store_writer *writer, enum status so_far);
 
 #endif

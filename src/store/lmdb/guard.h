@@ -24,17 +24,17 @@ struct store_guard;
 /* Create the guard of an environment. With `is_known` it takes the checksums from `sums`. Otherwise
  * the environment was just checked completely, and the guard computes them. Takes over `sums`, also
  * when it fails. STATUS_NO_MEMORY; otherwise as for store__guard_follow(). */
-MUST_USE enum status store__guard_new(struct store_env *env, struct store_sums *sums, bool is_known,
-                                      struct store_guard **ret_guard);
+enum status store__guard_new(struct store_env *env, struct store_sums *sums, bool is_known,
+                             struct store_guard **ret_guard);
 void store__guard_free(struct store_guard *guard);
 
 /* Update the checksums after each commit, before the next one. STATUS_CORRUPT: a page that the
  * commit replaced had been damaged. */
-MUST_USE enum status store__guard_follow(struct store_guard *guard);
+enum status store__guard_follow(struct store_guard *guard);
 
 /* From now on, look up records in the state that `reader` sees. STATUS_CORRUPT: the end of the file
  * is missing. */
-MUST_USE enum status store__guard_look(struct store_guard *guard, struct store_reader *reader);
+enum status store__guard_look(struct store_guard *guard, struct store_reader *reader);
 
 /* Valid after store__guard_look(). */
 struct store_lookup *store__guard_lookup(struct store_guard *guard);

@@ -60,10 +60,10 @@ void store__lookup_expect(struct store_lookup *lookup, struct bytes key);
 
 /* Like store__reader_get() and store__reader_seek(). STATUS_CORRUPT: a page on the way does not
  * match its checksum. */
-MUST_USE enum status store__lookup_get(struct store_lookup *lookup, struct bytes key,
-                                       struct bytes *ret_record);
-MUST_USE enum status store__lookup_seek(struct store_lookup *lookup, struct bytes key,
-                                        struct bytes *ret_key, struct bytes *ret_record);
+enum status store__lookup_get(struct store_lookup *lookup, struct bytes key,
+                              struct bytes *ret_record);
+enum status store__lookup_seek(struct store_lookup *lookup, struct bytes key, struct bytes *ret_key,
+                               struct bytes *ret_record);
 
 /* As kv_base_ops.next: succeeds within a leaf. */
 bool store__lookup_next(struct store_lookup *lookup, struct bytes *key, struct bytes *record);

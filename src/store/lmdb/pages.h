@@ -61,24 +61,24 @@ struct store_node {
 
 /* Read the meta pages. Both must be valid, and the trees of the newest must be within the file.
  * Else STATUS_CORRUPT, or STATUS_UNSUPPORTED: another format. */
-MUST_USE enum status store__pages_open(struct bytes file, struct store_pages *ret_pages);
+enum status store__pages_open(struct bytes file, struct store_pages *ret_pages);
 
 /* Whether a crash interrupted the creation of the file. It then has only zeros, except that one of
  * its two initial meta pages may have reached the disk. */
 bool store__pages_is_unwritten(struct bytes file, size_t page_bytes);
 
 /* The file as `transaction` left it, which is one of the last two. */
-MUST_USE enum status store__pages_open_at(struct bytes file, uint64_t transaction,
-                                          struct store_pages *ret_pages);
+enum status store__pages_open_at(struct bytes file, uint64_t transaction,
+                                 struct store_pages *ret_pages);
 
 /* Open a branch or leaf page. It must have this number, and all its nodes must begin within it.
  * Else STATUS_CORRUPT. */
-MUST_USE enum status store__page_open(const struct store_pages *pages, uint64_t number,
-                                      struct store_page *ret_page);
+enum status store__page_open(const struct store_pages *pages, uint64_t number,
+                             struct store_page *ret_page);
 
 /* The same for the page at `data`, whatever its number. */
-MUST_USE enum status store__page_parse(const struct store_pages *pages, const uint8_t *data,
-                                       struct store_page *ret_page);
+enum status store__page_parse(const struct store_pages *pages, const uint8_t *data,
+                              struct store_page *ret_page);
 
 /* For reading ahead: the number of pages of a node's large value, or 0, and the first of them.
  * Neither touches nor verifies those pages. */
@@ -86,20 +86,18 @@ uint64_t store__page_run(const struct store_pages *pages, const struct store_pag
                          size_t index, uint64_t *ret_first);
 
 /* Read a node of the page. All its parts must be within their bounds. Else STATUS_CORRUPT. */
-MUST_USE enum status store__page_node(const struct store_pages *pages,
-                                      const struct store_page *page, size_t index,
-                                      struct store_node *ret_node);
+enum status store__page_node(const struct store_pages *pages, const struct store_page *page,
+                             size_t index, struct store_node *ret_node);
 
 /* Read only a node's key, which must be within its bounds. Else STATUS_CORRUPT. A search needs no
  * more, and a large value would have a page of its own. */
-MUST_USE enum status store__page_key(const struct store_pages *pages, const struct store_page *page,
-                                     size_t index, struct bytes *ret_key);
+enum status store__page_key(const struct store_pages *pages, const struct store_page *page,
+                            size_t index, struct bytes *ret_key);
 
 /* How many nodes are before `key`; with `is_included`, also those equal to it. The first key of a
  * branch page counts as smaller than any key. STATUS_CORRUPT: as for store__page_key(). */
-MUST_USE enum status store__page_count_before(const struct store_pages *pages,
-                                              const struct store_page *page, struct bytes key,
-                                              bool is_included, size_t *ret_count);
+enum status store__page_count_before(const struct store_pages *pages, const struct store_page *page,
+                                     struct bytes key, bool is_included, size_t *ret_count);
 
 /* ---- The check of a whole file (proof.c) --------------------------------------------------- */
 
@@ -118,10 +116,10 @@ typedef enum status store_proof_visit(void *context, struct bytes key, struct by
  *
  * STATUS_CORRUPT, STATUS_UNSUPPORTED  or what a visit returned; `ret_proof->problem` says more.
  * STATUS_NO_MEMORY                    an allocation failed. */
-MUST_USE enum status store__pages_prove(struct bytes file, store_proof_visit *visit, void *context,
-                                        struct store_proof *ret_proof);
+enum status store__pages_prove(struct bytes file, store_proof_visit *visit, void *context,
+                               struct store_proof *ret_proof);
 
 /* The same for the meta pages and the free pages' tree only. */
-MUST_USE enum status store__pages_prove_free(struct bytes file, struct store_proof *ret_proof);
+enum status store__pages_prove_free(struct bytes file, struct store_proof *ret_proof);
 
 #endif

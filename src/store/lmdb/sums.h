@@ -53,7 +53,7 @@ void store__sums_close(struct store_sums *sums);
 bool store__sums_fit(const struct store_sums *sums, uint64_t transaction);
 
 /* Remove the file from the open `folder`, durably. The checksums stay in memory. STATUS_IO. */
-MUST_USE enum status store__sums_remove(struct store_sums *sums, int folder);
+enum status store__sums_remove(struct store_sums *sums, int folder);
 
 /* Move the file to the open `folder`. A failure ends the use of the file. */
 void store__sums_move(struct store_sums *sums, int folder);
@@ -64,7 +64,7 @@ void store__sums_clear(struct store_sums *sums);
 /* From now on keep the checksums in `values`, which are all 0, and add those of the file. The
  * caller frees the memory after store__sums_close(). STATUS_CORRUPT: the disk cannot read the file
  * again, or it has pages that the state cannot have. */
-MUST_USE enum status store__sums_load(struct store_sums *sums, uint32_t *values, size_t page_count);
+enum status store__sums_load(struct store_sums *sums, uint32_t *values, size_t page_count);
 
 /* Set the checksum of a page. In the file it counts with the next store__sums_end(). */
 void store__sums_set(struct store_sums *sums, uint64_t page, uint32_t sum);

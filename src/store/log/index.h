@@ -31,7 +31,7 @@ void store__log_index_close(struct store_log_index *index);
 
 /* Allocate memory for `entries` more, so that store__log_index_add() cannot fail.
  * STATUS_NO_MEMORY. */
-MUST_USE enum status store__log_index_reserve(struct store_log_index *index, size_t entries);
+enum status store__log_index_reserve(struct store_log_index *index, size_t entries);
 /* Add the next entry. */
 void store__log_index_add(struct store_log_index *index, const struct raft_entry *entry,
                           const struct store_log_place *place);

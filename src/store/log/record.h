@@ -85,17 +85,15 @@ void store__log_value_encode(struct bytes value, struct bytes key, uint8_t *reco
 
 /* Decode a sealed record. STATUS_CORRUPT: the checksum does not match, or the content makes no
  * sense. STATUS_UNSUPPORTED: a newer version wrote it. */
-MUST_USE enum status store__log_hard_decode(struct bytes record, struct raft_hard_state *ret_hard);
-MUST_USE enum status store__log_identity_decode(struct bytes record,
-                                                struct kv_identity *ret_identity);
-MUST_USE enum status store__log_cut_decode(struct bytes record, struct store_cut_point *ret_cut);
-MUST_USE enum status store__log_state_decode(struct bytes record, uint64_t *ret_generation);
-MUST_USE enum status store__log_start_count_decode(struct bytes record, uint64_t *ret_count);
+enum status store__log_hard_decode(struct bytes record, struct raft_hard_state *ret_hard);
+enum status store__log_identity_decode(struct bytes record, struct kv_identity *ret_identity);
+enum status store__log_cut_decode(struct bytes record, struct store_cut_point *ret_cut);
+enum status store__log_state_decode(struct bytes record, uint64_t *ret_generation);
+enum status store__log_start_count_decode(struct bytes record, uint64_t *ret_count);
 
-MUST_USE enum status store__log_segments_decode(struct bytes record,
-                                                struct store_segments *ret_segments);
-MUST_USE enum status store__log_bootstrap_decode(struct bytes record,
-                                                 struct raft_configuration *ret_configuration);
+enum status store__log_segments_decode(struct bytes record, struct store_segments *ret_segments);
+enum status store__log_bootstrap_decode(struct bytes record,
+                                        struct raft_configuration *ret_configuration);
 
 /* If `*record` is a valid meta record of version 1.0, rebuild it in today's format in `memory`, and
  * return true. The secret key of such an identity is meaningless. */
@@ -103,7 +101,6 @@ bool store__log_record_upgrade(struct bytes key, struct bytes *record,
                                uint8_t memory[STORE_LOG_META_BYTES_MAX]);
 
 /* The value borrows from `record`. */
-MUST_USE enum status store__log_value_decode(struct bytes key, struct bytes record,
-                                             struct bytes *ret_value);
+enum status store__log_value_decode(struct bytes key, struct bytes record, struct bytes *ret_value);
 
 #endif

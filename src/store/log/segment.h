@@ -38,53 +38,49 @@ struct store_segment {
  * STATUS_DISK_FULL, STATUS_IO        the disk is full, or the device failed.
  *
  * After any of these there is no file. */
-MUST_USE enum status store__segment_prepare(const char *folder, uint64_t number,
-                                            struct store_segment **ret_segment);
+enum status store__segment_prepare(const char *folder, uint64_t number,
+                                   struct store_segment **ret_segment);
 /* Write the head of an empty file and allocate `room_bytes` for frames, both durable. Needs no
  * further descriptor. STATUS_DISK_FULL: the file is empty again. STATUS_IO. */
-MUST_USE enum status store__segment_begin(struct store_segment *segment,
-                                          const struct store_segment_head *head,
-                                          uint64_t room_bytes);
+enum status store__segment_begin(struct store_segment *segment,
+                                 const struct store_segment_head *head, uint64_t room_bytes);
 /* Close a segment without frames and remove its file. NULL is fine. */
 void store__segment_discard(struct store_segment *segment, const char *folder);
 
 /* store__segment_prepare() and store__segment_begin() in one call. After a failure there is no
  * file. */
-MUST_USE enum status store__segment_create(const char *folder,
-                                           const struct store_segment_head *head,
-                                           uint64_t room_bytes, struct store_segment **ret_segment);
+enum status store__segment_create(const char *folder, const struct store_segment_head *head,
+                                  uint64_t room_bytes, struct store_segment **ret_segment);
 
 /* Open the file and sync it, so that what a killed process wrote is on the disk. STATUS_NOT_FOUND,
  * STATUS_CORRUPT, STATUS_UNSUPPORTED, STATUS_IO. */
-MUST_USE enum status store__segment_open(const char *folder, uint64_t number, bool is_read_only,
-                                         struct store_segment **ret_segment);
+enum status store__segment_open(const char *folder, uint64_t number, bool is_read_only,
+                                struct store_segment **ret_segment);
 void store__segment_close(struct store_segment *segment);
 
 /* Remove the file. It is fine if there is none. */
 enum status store__segment_remove(const char *folder, uint64_t number);
 
 /* Whether the file has no first frame. */
-MUST_USE enum status store__segment_is_blank(const char *folder, uint64_t number,
-                                             bool *ret_is_blank);
+enum status store__segment_is_blank(const char *folder, uint64_t number, bool *ret_is_blank);
 
 /* Call `visit` with the number of each segment in `folder`, in any order. */
 typedef enum status store_segment_name_visit(void *context, const char *folder, uint64_t number);
-MUST_USE enum status store__segment_each(const char *folder, store_segment_name_visit *visit,
-                                         void *context);
+enum status store__segment_each(const char *folder, store_segment_name_visit *visit, void *context);
 
 /* Read the file into memory, which the caller frees. The part before `from` is not read, and is
  * zeros. STATUS_IO, STATUS_NO_MEMORY. */
-MUST_USE enum status store__segment_load(struct store_segment *segment, uint64_t from,
-                                         uint8_t **ret_memory, struct bytes *ret_file);
+enum status store__segment_load(struct store_segment *segment, uint64_t from, uint8_t **ret_memory,
+                                struct bytes *ret_file);
 
 /* Allocate the missing blocks between the last frame and the end of the file. It is no error if the
  * disk has no space for them at a start: they are allocated later, before they are needed. */
-MUST_USE enum status store__segment_settle(struct store_segment *segment, uint64_t end);
+enum status store__segment_settle(struct store_segment *segment, uint64_t end);
 
 /* Allocate blocks for frames up to `end`, for the zeros after them, and for `keep_bytes` more.
  * `used` bytes are already written. From any thread. STATUS_DISK_FULL, STATUS_IO. */
-MUST_USE enum status store__segment_make_room(struct store_segment *segment, uint64_t used,
-                                              uint64_t end, uint64_t keep_bytes);
+enum status store__segment_make_room(struct store_segment *segment, uint64_t used, uint64_t end,
+                                     uint64_t keep_bytes);
 
 /* Write `len` bytes at `offset` and sync. `memory` has STORE_SEGMENT_AHEAD_BYTES more, which the
  * call may overwrite. The space was allocated before.
@@ -92,12 +88,11 @@ MUST_USE enum status store__segment_make_room(struct store_segment *segment, uin
  * STATUS_DISK_FULL  there was no space after all, on a file system that cannot guarantee it. The
  *                   place is zeros again, unless it held the same frame before.
  * STATUS_IO         what is in the file is unknown. */
-MUST_USE enum status store__segment_write(struct store_segment *segment, uint64_t offset,
-                                          uint8_t *memory, size_t len);
+enum status store__segment_write(struct store_segment *segment, uint64_t offset, uint8_t *memory,
+                                 size_t len);
 
 /* Overwrite the bytes `from` to `to` with zeros, and sync. */
-MUST_USE enum status store__segment_clear(struct store_segment *segment, uint64_t from,
-                                          uint64_t to);
+enum status store__segment_clear(struct store_segment *segment, uint64_t from, uint64_t to);
 
 /* Free the blocks after the last frame, or those of the frames before `offset`. Where the file
  * system cannot do that, they are freed when the file is removed. */

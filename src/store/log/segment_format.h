@@ -65,8 +65,7 @@ struct store_segment_place {
 void store__segment_head_encode(const struct store_segment_head *head,
                                 uint8_t page[STORE_SEGMENT_HEAD_BYTES]);
 /* STATUS_CORRUPT; STATUS_UNSUPPORTED: a newer version wrote it. */
-MUST_USE enum status store__segment_head_decode(struct bytes page,
-                                                struct store_segment_head *ret_head);
+enum status store__segment_head_decode(struct bytes page, struct store_segment_head *ret_head);
 
 /* The size of a record with its padding. */
 size_t store__segment_record_bytes(size_t payload_len);
@@ -101,10 +100,9 @@ bool store__frame_head_decode(uint64_t salt, uint64_t offset, struct bytes bytes
 
 /* Decode the record at `offset`, which is at the start of `bytes`. The payload borrows from them.
  * STATUS_NOT_FOUND: `bytes` are too few, and `*ret_bytes` are needed. STATUS_CORRUPT. */
-MUST_USE enum status store__segment_record_decode(uint64_t salt, uint64_t offset,
-                                                  struct bytes bytes,
-                                                  struct store_segment_record *ret_record,
-                                                  size_t *ret_bytes);
+enum status store__segment_record_decode(uint64_t salt, uint64_t offset, struct bytes bytes,
+                                         struct store_segment_record *ret_record,
+                                         size_t *ret_bytes);
 
 /* Reads `back` from a record's head without checking it. The caller must check what it finds
  * there. */
@@ -117,16 +115,14 @@ uint32_t store__segment_record_back(const uint8_t head[STORE_SEGMENT_RECORD_BYTE
  * it. */
 typedef enum status store_segment_visit(void *context, const struct store_segment_record *record,
                                         uint64_t offset);
-MUST_USE enum status store__segment_scan(const struct store_segment_head *head, struct bytes file,
-                                         struct store_segment_place *place, uint64_t *ret_last,
-                                         store_segment_visit *visit, void *context);
+enum status store__segment_scan(const struct store_segment_head *head, struct bytes file,
+                                struct store_segment_place *place, uint64_t *ret_last,
+                                store_segment_visit *visit, void *context);
 
 /* Check what follows the last intact frame of the newest segment: nothing, or an interrupted write.
  * `ret_end` is the offset after its last byte that is not zero. STATUS_CORRUPT: something that was
  * acknowledged is damaged or missing. */
-MUST_USE enum status store__segment_check_tail(const struct store_segment_head *head,
-                                               struct bytes file,
-                                               const struct store_segment_place *end,
-                                               uint64_t *ret_end);
+enum status store__segment_check_tail(const struct store_segment_head *head, struct bytes file,
+                                      const struct store_segment_place *end, uint64_t *ret_end);
 
 #endif

@@ -18,11 +18,11 @@
 
 /* Step 1, after removing what an earlier attempt has left. STATUS_BUSY: as for
  * store_restore_new(). */
-MUST_USE enum status store__staging_begin(struct store_directory *directory, bool is_replacing);
+enum status store__staging_begin(struct store_directory *directory, bool is_replacing);
 
 /* Steps 3 to 6. */
-MUST_USE enum status store__staging_commit(struct store_directory *directory, bool is_replacing,
-                                           char ret_aside[STORE_ASIDE_NAME_BYTES]);
+enum status store__staging_commit(struct store_directory *directory, bool is_replacing,
+                                  char ret_aside[STORE_ASIDE_NAME_BYTES]);
 
 /* Remove the new stores after a failure, as far as possible. */
 void store__staging_abandon(struct store_directory *directory, bool is_replacing);

@@ -16,11 +16,11 @@ struct store_survivor {
 
 /* Visit the records of the state in key order, as a start would find them after it has finished or
  * undone an interrupted flush. STATUS_CORRUPT may follow the last record. */
-MUST_USE enum status store__survivor_records(struct store_survivor *survivor,
-                                             kv_record_visit *visit, void *context);
+enum status store__survivor_records(struct store_survivor *survivor, kv_record_visit *visit,
+                                    void *context);
 
 /* Visit the records of `<directory>/<name>/data.mdb`. STATUS_NOT_FOUND: there is no such file. */
-MUST_USE enum status store__survivor_walk(struct store_directory *directory, const char *name,
-                                          store_proof_visit *visit, void *context);
+enum status store__survivor_walk(struct store_directory *directory, const char *name,
+                                 store_proof_visit *visit, void *context);
 
 #endif

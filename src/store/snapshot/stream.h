@@ -52,16 +52,16 @@ static inline bool store__is_wrapper(struct bytes key) {
 struct store_stream;
 
 /* `visit` receives each record after it was checked. NULL: only check the stream. */
-MUST_USE enum status store__stream_new(kv_record_visit *visit, void *context,
-                                       struct store_stream **ret_stream);
+enum status store__stream_new(kv_record_visit *visit, void *context,
+                              struct store_stream **ret_stream);
 void store__stream_free(struct store_stream *stream);
 
 /* STATUS_CORRUPT, STATUS_UNSUPPORTED, or what `visit` returned. After a failure all further calls
  * return the same status. */
-MUST_USE enum status store__stream_write(struct store_stream *stream, struct bytes chunk);
+enum status store__stream_write(struct store_stream *stream, struct bytes chunk);
 
 /* The stream has ended. STATUS_OK: it was complete. STATUS_CORRUPT: a part is missing. */
-MUST_USE enum status store__stream_finish(struct store_stream *stream);
+enum status store__stream_finish(struct store_stream *stream);
 
 /* What is known so far: cluster id and meta from the first record on. */
 const struct store_snapshot_info *store__stream_info(const struct store_stream *stream);

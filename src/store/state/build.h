@@ -14,19 +14,17 @@ struct store_build {
 
 /* Create the state in `<directory>/<name>`, which must not exist; its parent must. `directory`
  * NULL: only check the stream. `build` must stay at its address, and be closed in any case. */
-MUST_USE enum status store__build_init(struct store_build *build, struct store_directory *directory,
-                                       const char *name);
+enum status store__build_init(struct store_build *build, struct store_directory *directory,
+                              const char *name);
 /* Does not remove what was written to the folder. May be repeated. */
 void store__build_close(struct store_build *build);
 
 /* Take the next record, in key order, of the state whose version and meta are in `origin`. The
  * stream calls it for what is written to it. */
-MUST_USE enum status store__build_record(struct store_build *build,
-                                         const struct store_snapshot_info *origin, struct bytes key,
-                                         struct bytes record);
+enum status store__build_record(struct store_build *build, const struct store_snapshot_info *origin,
+                                struct bytes key, struct bytes record);
 
 /* Start the draft's machine, unless it runs. Then no further record may be appended. */
-MUST_USE enum status store__build_start(struct store_build *build,
-                                        const struct store_snapshot_info *origin);
+enum status store__build_start(struct store_build *build, const struct store_snapshot_info *origin);
 
 #endif

@@ -25,13 +25,13 @@ struct store_copy {
 size_t store__copy_spare_bytes(const struct store_env *env, struct bytes key);
 
 /* Appends about `bytes_max` of further records. */
-MUST_USE enum status store__copy_extend(struct store_copy *copy, struct store_reader *source,
-                                        size_t bytes_max, bool *ret_is_complete);
+enum status store__copy_extend(struct store_copy *copy, struct store_reader *source,
+                               size_t bytes_max, bool *ret_is_complete);
 
 /* Repeats a flush that the source has completed. The next store__copy_extend() reports failures. */
 void store__copy_follow(struct store_copy *copy, const struct kv_flush *flush);
 
 /* Copies the source's meta record, between flushes. STATUS_CORRUPT: the copy does not match. */
-MUST_USE enum status store__copy_finish(struct store_copy *copy, struct store_reader *source);
+enum status store__copy_finish(struct store_copy *copy, struct store_reader *source);
 
 #endif

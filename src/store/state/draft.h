@@ -11,33 +11,32 @@ struct store_draft;
 
 /* Create it in `<directory>/<name>`, which must not exist; its parent must. All functions may
  * return STATUS_DISK_FULL, STATUS_IO or STATUS_NO_MEMORY, after which it can only be freed. */
-MUST_USE enum status store__draft_new(struct store_directory *directory, const char *name,
-                                      struct store_draft **ret_draft);
+enum status store__draft_new(struct store_directory *directory, const char *name,
+                             struct store_draft **ret_draft);
 /* Does not remove its files. */
 void store__draft_free(struct store_draft *draft);
 
 /* Save page checksums in the draft's folder `path`, so that opening the state need not read it all.
  * Call this before the first record; the caller verifies the records and their totals. */
-MUST_USE enum status store__draft_keep_sums(struct store_draft *draft, const char *path);
+enum status store__draft_keep_sums(struct store_draft *draft, const char *path);
 
 /* Write a sealed record whose key is greater than all that were written or flushed. */
-MUST_USE enum status store__draft_append(struct store_draft *draft, struct bytes key,
-                                         struct bytes record);
+enum status store__draft_append(struct store_draft *draft, struct bytes key, struct bytes record);
 
 /* Start the machine on the records so far, which `meta` describes. Once. */
-MUST_USE enum status store__draft_start(struct store_draft *draft, const struct kv_meta *meta);
+enum status store__draft_start(struct store_draft *draft, const struct kv_meta *meta);
 /* NULL: store__draft_start() has not been called. */
 struct kv_machine *store__draft_machine(const struct store_draft *draft);
 
 /* Write the machine's memtable, and let the machine see what was appended. */
-MUST_USE enum status store__draft_flush(struct store_draft *draft);
+enum status store__draft_flush(struct store_draft *draft);
 /* The same, if the memtable is full. */
-MUST_USE enum status store__draft_make_room(struct store_draft *draft);
+enum status store__draft_make_room(struct store_draft *draft);
 
 /* The size of what was flushed, as the storage quota counts it. */
 uint64_t store__draft_used_bytes(struct store_draft *draft);
 
 /* Write all that is left and `meta`, and sync. */
-MUST_USE enum status store__draft_finish(struct store_draft *draft, const struct kv_meta *meta);
+enum status store__draft_finish(struct store_draft *draft, const struct kv_meta *meta);
 
 #endif

@@ -28,8 +28,8 @@ struct store_journal {
 
 /* Open `<folder>/flush.journal` or create it, with a durable name. Allocate `reserve_bytes` if the
  * disk has space. STATUS_IO, STATUS_INVALID: the path is too long. */
-MUST_USE enum status store__journal_open(const char *folder, uint64_t reserve_bytes,
-                                         struct store_journal *ret_journal);
+enum status store__journal_open(const char *folder, uint64_t reserve_bytes,
+                                struct store_journal *ret_journal);
 void store__journal_close(struct store_journal *journal);
 
 /* Frees the disk space of a journal that no flush needs, before it is closed. */
@@ -41,9 +41,8 @@ bool store__journal_has_room(struct store_journal *journal);
 
 /* Write the records of `part` as the complete journal and sync it. STATUS_DISK_FULL: nothing was
  * written. STATUS_IO. */
-MUST_USE enum status store__journal_write(struct store_journal *journal,
-                                          const struct kv_flush *flush,
-                                          const struct store_flush_part *part);
+enum status store__journal_write(struct store_journal *journal, const struct kv_flush *flush,
+                                 const struct store_flush_part *part);
 
 /* Read the last journal. `ret_body` has its records; the caller frees it.
  *
@@ -51,13 +50,12 @@ MUST_USE enum status store__journal_write(struct store_journal *journal,
  * STATUS_CORRUPT              it is incomplete or damaged.
  * STATUS_UNSUPPORTED          a newer version wrote it.
  * STATUS_IO, STATUS_NO_MEMORY */
-MUST_USE enum status store__journal_read(const struct store_journal *journal,
-                                         struct kv_meta *ret_meta, uint8_t **ret_body,
-                                         size_t *ret_len);
+enum status store__journal_read(const struct store_journal *journal, struct kv_meta *ret_meta,
+                                uint8_t **ret_body, size_t *ret_len);
 
 /* Read the next record of a body and advance `body`. STATUS_NOT_FOUND: there are no more records.
  * STATUS_CORRUPT: the format is wrong. */
-MUST_USE enum status store__journal_next(struct wire_reader *body, struct bytes *ret_key,
-                                         struct bytes *ret_record);
+enum status store__journal_next(struct wire_reader *body, struct bytes *ret_key,
+                                struct bytes *ret_record);
 
 #endif

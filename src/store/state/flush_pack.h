@@ -19,7 +19,7 @@ struct store_pack {
 };
 
 /* Like store__writer_place(), for the record at `place`. Records must come in key order. */
-MUST_USE enum status store__pack_place(struct store_pack *pack, struct store_writer *writer,
-                                       struct kv_memtable_place place, uint8_t **ret_record);
+enum status store__pack_place(struct store_pack *pack, struct store_writer *writer,
+                              struct kv_memtable_place place, uint8_t **ret_record);
 
 #endif

@@ -25,7 +25,7 @@ struct store_flush_part {
 /* Its records in key order; without a node: all were there. */
 struct kv_memtable_place store__part_first(const struct store_flush_part *part);
 void store__part_advance(const struct store_flush_part *part, struct kv_memtable_place *place);
-MUST_USE enum status store__part_each(const struct store_flush_part *part, kv_record_visit *visit,
-                                      void *context);
+enum status store__part_each(const struct store_flush_part *part, kv_record_visit *visit,
+                             void *context);
 
 #endif

@@ -9,9 +9,7 @@
  * This may connect to the peer URLs of the other members, and prints warnings to standard output.
  *
  * STATUS_INVALID  `failure` says what to change. */
-MUST_USE enum status etcd__check_connections(const struct settings *given,
-                                             const struct settings *converted,
-                                             const struct recovery_trial *trial,
-                                             struct failure *failure);
+enum status etcd__check_connections(const struct settings *given, const struct settings *converted,
+                                    const struct recovery_trial *trial, struct failure *failure);
 
 #endif
