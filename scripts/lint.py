@@ -6,12 +6,11 @@
     scripts/lint.py --format  formats all C files
 
 The files of 2.1.0 are listed in scripts/lint/exempt.txt; when you move one, change its line there.
-clang-tidy needs the generated headers in build/. It skips a C file that has passed, until that file,
-any header or the configuration changes.
+clang-tidy needs the generated headers in build/. It skips a C file that has passed, here or in the
+recorded run of .ci/run, until that file, one that it includes or the configuration changes.
 Linters that Debian lacks are installed into build/lint on first use.
 """
 
-import hashlib
 import os
 import re
 import shutil
@@ -20,6 +19,8 @@ import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+from lint_selection import due_files
 
 ROOT = Path(__file__).resolve().parents[1]
 CONFIG = ROOT / "scripts/lint"
@@ -106,22 +107,12 @@ def banned_calls_command(named: list[str]) -> Command:
     return [sys.executable, ROOT / "scripts/banned_calls.py", *files]
 
 
-def shared_c_inputs() -> bytes:
-    paths = [Path(".clang-tidy"), Path(__file__), Path("build/compile_commands.json")]
-    for top in ("cmd", "proto", "src", "test"):
-        paths += sorted(path for path in Path(top).rglob("*") if path.suffix in (".h", ".inc", ".proto"))
-    version = "".join(output_of(CLANG_TIDY, "--version")).encode()
-    return hashlib.sha256(version + b"".join(path.read_bytes() for path in paths)).digest()
-
-
 def c_commands(files: list[str]) -> list[Command]:
     """A header is checked by itself, so that exempt ones which it includes stay exempt."""
     # Fuzz targets and headers borrow the flags of a neighbour, which may lack these folders.
     includes = [f"--extra-arg=-iquote{ROOT / folder}" for folder in ("src", "cmd", "test")]
-    shared = shared_c_inputs()
     PASSED.mkdir(parents=True, exist_ok=True)
-    stamps = {file: PASSED / hashlib.sha256(shared + file.encode() + Path(file).read_bytes()).hexdigest()
-              for file in files}
+    stamps = {file: PASSED / fingerprint for file, fingerprint in due_files(files).items()}
     return [["sh", "-c", '"$@" && touch "$0"', stamp, CLANG_TIDY, "--quiet", "-p=build", *includes, file]
             for file, stamp in stamps.items() if not stamp.exists()]
 
