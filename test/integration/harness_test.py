@@ -77,6 +77,18 @@ def tests_that_run_together_end_with_the_worst_status(story):
 
 
 @test
+def the_second_tier_leaves_out_only_the_cases_of_the_first(story):
+    script, listed = story.directory / "script.py", story.directory / "quick.txt"
+    script.write_text(SCRIPT.format(body="    pass"))
+    environment = {**os.environ, "TEST_CASES_DONE": str(listed), "PYTHONPATH": str(pathlib.Path(__file__).parent)}
+    for text, expected in (("# script subject\n\nscript  passes\nother subject\n", {"subject"}),
+                           ("script passes\nscript subject\n", set())):
+        listed.write_text(text)
+        done = subprocess.run([sys.executable, script], env=environment, capture_output=True, text=True, check=False)
+        expect(done.returncode == 0 and set(re.findall(r"(?m)^ok (\w+)", done.stdout)) == expected, done)
+
+
+@test
 def a_planned_exit_passes(story):
     status, line = run_case(story, "server = signalled_server(story, signal.SIGKILL)\n"
                                    "server.exit_status(), server.start().kill()\n"

@@ -352,6 +352,14 @@ def _print_list():
     print(json.dumps({function.__name__: lines(function) for function in _tests}))
 
 
+def _done_already():
+    """The cases of this script in the file TEST_CASES_DONE, which has lines "SCRIPT CASE"."""
+    if "TEST_CASES_DONE" not in os.environ:
+        return set()
+    lines = map(str.split, pathlib.Path(os.environ["TEST_CASES_DONE"]).read_text().splitlines())
+    return {words[1] for words in lines if words[:1] == [pathlib.Path(sys.argv[0]).stem]}
+
+
 def _choose(names):
     everything = list(dict.fromkeys(_tests + _memory_tests))
     if unknown := set(names) - {function.__name__ for function in everything}:
@@ -375,6 +383,12 @@ def main():
     if _memory_tests and not chosen:
         print("this script has only memory tests; `make memory` runs them")
         sys.exit(0)
+    if chosen and not sys.argv[1:]:
+        done = _done_already()
+        chosen = [function for function in chosen if function.__name__ not in done]
+        if not chosen:
+            print("`make test` runs all tests of this script")
+            sys.exit(0)
     if (jobs := min(int(os.environ.get("PHALANX_JOBS") or 1), len(chosen))) > 1:
         statuses = set(run_together([function.__name__ for function in chosen], seed, jobs))
         sys.exit(1 if statuses - {0, SKIPPED} else max(statuses))
