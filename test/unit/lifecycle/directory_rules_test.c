@@ -435,8 +435,8 @@ static void only_a_rebuilding_node_takes_a_state_and_one_at_a_time(void **state)
     meet(2, CLUSTER, blank);
     TEND(0);
     assert_false(has_done(LIFECYCLE_ACTION_FETCH_STATE));
-    assert_int_equal(step((struct lifecycle_event){LIFECYCLE_EVENT_STATE_OFFERED,
-                                                   .offered_index = 30}),
+    assert_int_equal(try_step((struct lifecycle_event){LIFECYCLE_EVENT_STATE_OFFERED,
+                                                       .offered_index = 30}),
                      STATUS_STALE);
     node.first_index = 15;
     start();

@@ -68,9 +68,13 @@ static inline void copy(struct lifecycle_value *to, struct bytes value) {
         memcpy(to->data, value.data, value.len);
 }
 
-static inline enum status tell(struct lifecycle_event event) {
+static inline enum status try_tell(struct lifecycle_event event) {
     event.now_ms = event.unix_ms = node.now_ms;
     return lifecycle_step(node.l, &event);
+}
+
+static inline void tell(struct lifecycle_event event) {
+    (void)try_tell(event); /* the cases check the actions that follow */
 }
 
 static inline void open_log(bool creates_cluster) {
@@ -149,15 +153,19 @@ static inline void perform(const struct lifecycle_action *action) {
     }
 }
 
-static inline enum status step(struct lifecycle_event event) {
+static inline enum status try_step(struct lifecycle_event event) {
     struct lifecycle_ready ready;
-    enum status result = tell(event);
+    enum status result = try_tell(event);
     while (lifecycle_ready(node.l, &ready)) {
         node.message_count += ready.message_count;
         lifecycle_advance(node.l);
         perform(&ready.action);
     }
     return result;
+}
+
+static inline void step(struct lifecycle_event event) {
+    (void)try_step(event); /* as in tell() */
 }
 
 static inline int end(void **state) {

@@ -138,9 +138,9 @@ static void the_configuration_that_a_restore_wrote_is_ignored_in_the_new_cluster
         node.first_index = 11;
         start();
         applied.members[0].id = 9;
-        assert_int_equal(step((struct lifecycle_event){LIFECYCLE_EVENT_CONFIGURATION,
-                                                       .members = {.applied = &applied,
-                                                                   .newest = &newest}}),
+        assert_int_equal(try_step((struct lifecycle_event){LIFECYCLE_EVENT_CONFIGURATION,
+                                                           .members = {.applied = &applied,
+                                                                       .newest = &newest}}),
                          cases[i].status);
     }
 }

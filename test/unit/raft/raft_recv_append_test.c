@@ -132,7 +132,8 @@ static void what_lies_below_the_commit_index_is_equal_without_looking(void **sta
     given_a_log(&s);
     assert_int_equal(append(&s, 8, 3, NULL, 0, 8), STATUS_OK);
     assert_int_equal(raft_status(s.raft)->commit_index, 8);
-    solo_step(&s, (struct raft_event){.kind = RAFT_EVENT_CUT, .cut_index = 6});
+    assert_int_equal(solo_step(&s, (struct raft_event){.kind = RAFT_EVENT_CUT, .cut_index = 6}),
+                     STATUS_OK);
     struct raft_entry entries[] = {an_entry(3, 1), an_entry(4, 1), an_entry(5, 3)};
     solo_forget(&s);
     assert_int_equal(append(&s, 2, 1, entries, 3, 8), STATUS_OK);
