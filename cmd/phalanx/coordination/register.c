@@ -37,6 +37,7 @@ static bool passes_check(const struct registration *r) {
     if (flags->check == NULL)
         return true;
     struct cli_job_options check = r->job;
+    check.gets_sockets = false;
     check.words =
         (const char *const[]){"/bin/sh", "-c",         "eval \"$1\" </dev/null >/dev/null",
                               "check",   flags->check, NULL};
@@ -154,7 +155,8 @@ enum cli_exit cli_run_register(const struct cli_invocation *invocation) {
     if (invocation->flags->dashes_at > 1 && invocation->flags->dashes_at != 3)
         return CLI_USAGE("register: give exactly KEY and VALUE before --");
     struct registration r = {.invocation = invocation,
-                             .job = {words + 2, .blocked = cli_signals_hold()},
+                             .job = {words + 2, .blocked = cli_signals_hold(),
+                                     .gets_sockets = true},
                              .put = {.key = bytes_of_text(words[0]),
                                      .value = bytes_of_text(words[1])}};
     return cli_caller_run(invocation->flags, run, &r);
