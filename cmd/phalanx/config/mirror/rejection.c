@@ -82,15 +82,14 @@ void mirror_rejection_add(struct mirror_rejection *r, int64_t revision) {
     announce(r, revision);
 }
 
-void mirror_rejection_postpone(struct mirror_rejection *r, int64_t revision) {
+void mirror_rejection_postpone(struct mirror_rejection *r, int64_t revision, const char *reason) {
     r->hash = hash_of_update(r);
     r->checked_at_ms = clock_unix_ms();
     r->pause_ms = r->pause_ms != 0 ? least(2 * r->pause_ms, PAUSE_MS_MAX) : PAUSE_MS_MIN;
     r->retry_at_ms = clock_ms() + r->pause_ms;
     announce(r, revision);
-    cli_error("mirror: the check did not finish, so it runs again in %" PRIu64
-              " s, or at the next start",
-              r->pause_ms / 1000);
+    cli_error("mirror: the check %s, so it runs again in %" PRIu64 " s, or at the next start",
+              reason, r->pause_ms / 1000);
 }
 
 void mirror_rejection_describe(const struct mirror_rejection *r, struct mirror_report *report) {

@@ -27,9 +27,10 @@ bool mirror_rejection_applies(struct mirror_rejection *rejection, int64_t revisi
 /* Records that the check has rejected the update with `output`, and says so on stderr. */
 void mirror_rejection_add(struct mirror_rejection *rejection, int64_t revision);
 
-/* The same for a check that did not finish. That does not show that the files are bad, so this
- * rejection is not stored, and expires. */
-void mirror_rejection_postpone(struct mirror_rejection *rejection, int64_t revision);
+/* The same for a check whose failure does not show that the files are bad, such as one that did not
+ * finish. This rejection is not stored, and expires. `reason` follows the words "the check". */
+void mirror_rejection_postpone(struct mirror_rejection *rejection, int64_t revision,
+                               const char *reason);
 
 /* Adds to a report when the check ran, and where its verdict is stored. */
 void mirror_rejection_describe(const struct mirror_rejection *rejection,

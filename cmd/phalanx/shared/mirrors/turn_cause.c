@@ -19,3 +19,11 @@ enum turn_cause turn_cause_of(const char *name) {
             return (enum turn_cause)i;
     return TURN_CAUSE_FAILED;
 }
+
+enum turn_cause turn_cause_cut(char *host) {
+    char *slash = strchr(host, '/');
+    if (slash == nullptr)
+        return TURN_CAUSE_FAILED;
+    *slash = '\0';
+    return turn_cause_of(slash + 1);
+}

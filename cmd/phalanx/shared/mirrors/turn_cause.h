@@ -12,4 +12,7 @@ enum turn_cause {
 const char *turn_cause_name(enum turn_cause cause);
 enum turn_cause turn_cause_of(const char *name);
 
+/* Cuts the cause off HOST/CAUSE, as a record has it. A host's name has no slash. */
+enum turn_cause turn_cause_cut(char *host);
+
 #endif
