@@ -37,6 +37,9 @@ def rollout_cost(programs, hosts):
         cli(programs, server, "put", "staging/NUMBER", str(number), "-timeout", "60s")
         cli(programs, server, "cp", "staging", "prod", "-wait", "5m", "-hosts", str(hosts), "-timeout", "60s")
 
+    # Releases before 3.2 have no -soak, and watch a program for this time.
+    usage = subprocess.check_output([programs.bin / "phalanx", "help", "run"], text=True)
+    soak = ("-soak", "3s") if "-soak" in usage else ()
     with contextlib.ExitStack() as stack:
         server = stack.enter_context(programs.phalanx(f"rollout-{hosts}"))
         state = stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))  # real hosts share no disk
@@ -44,7 +47,7 @@ def rollout_cost(programs, hosts):
         cli(programs, server, "put", "prod/NUMBER", "0", "-timeout", "60s")
         for number in range(hosts):
             flags = "-addr", server.address, "-timeout", "60s", "-dir", state, "-hostname", f"web-{number}"
-            host = subprocess.Popen([programs.bin / "phalanx", "run", "prod", *flags, "--", "sleep", "1d"],
+            host = subprocess.Popen([programs.bin / "phalanx", "run", "prod", *flags, *soak, "--", "sleep", "1d"],
                                     stderr=subprocess.DEVNULL)
             stack.callback(stack.enter_context(host).kill)
             time.sleep(START_PAUSE_S)

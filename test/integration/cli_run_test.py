@@ -1,19 +1,32 @@
 #!/usr/bin/env python3
 """`phalanx run` on one host: its values, its state directory, its signals and its exit status."""
 
+import os
+import pathlib
+import shutil
 import signal
+import socket
 import stat
+import subprocess
+import sys
+import time
 
-from support import expect, main, test
+from support import expect, keyed, main, test
+from support.cluster import reserve_port
 from support.hosts import PATIENT, Hosts
 from support.mirrors import write
+from support.pages import DIE_WITH_US
 from support.shell import ERROR, NOT_FOUND, OK, USAGE, run
 from support.story import CLI, wait_until
-from support.team import Team
+from support.team import Person, Team
 
 
 def once(hosts, *words):
     return run("run", *words, PHALANX_ADDR=hosts.sh.address, XDG_STATE_HOME=str(hosts.story.directory / "xdg"))
+
+
+def wait_for_saved(story):
+    return wait_until(lambda: list(story.directory.glob("state-a/run-" + 16 * "?")), 60, "the saved values")[0]
 
 
 @test
@@ -85,7 +98,7 @@ def a_check_that_never_passes_rejects_the_change_and_shows_its_error(story):
     hosts.wait_for("loaded")
     status, said = hosts.deliver("gray")
     expect(status == ERROR and "  | no gray" in said and "did not pass the check within 5 s" in said[-1], said)
-    expect(hosts.journal()[-1] == ["start", "a", "blue"])
+    expect(hosts.journal()[-1] == ["start", "a", "blue"] and hosts.reports()["a"]["cause"] == "timed_out")
 
     story.say("the rejection outlasts a restart, until somebody puts a key again")
     hosts["a"].terminate()
@@ -155,6 +168,185 @@ def with_register_inside_a_host_leaves_before_it_restarts(story):
         wait_until(lambda: hosts.sh("get", "services/a")[0] == OK, 60, "the registration")
         expect(hosts.deliver("green")[0] == OK)
     expect(hosts.journal() == [["stop", "unlisted"]], hosts.journal())
+
+
+@test
+def by_default_it_soaks_for_ten_seconds_and_a_rollback_needs_no_soak(story):
+    hosts = Hosts(story)
+    hosts.run("a", "-check", "true", soak=())
+    hosts.wait_for("loaded")
+    began = time.monotonic()
+    expect(hosts.deliver("green")[0] == OK and time.monotonic() - began >= 10)
+    hosts["a"].terminate()
+    hosts["a"].wait(60)
+
+    hosts.run("a", "-check", "true", soak=("-soak", "1h"))
+    hosts.wait_for("loaded")
+    hosts.put("yellow")
+    hosts.wait_for_start("yellow")
+    expect(hosts.deliver("green")[0] == OK and hosts.journal()[-1] == ["start", "a", "green"], hosts.journal())
+
+
+@test
+def an_exit_in_the_soak_rejects_and_two_crashes_take_a_yes_back(story):
+    hosts = Hosts(story)
+    program = """echo start a $COLOR >>journal
+    until [ $COLOR = gray ] || rm crash 2>/dev/null; do sleep 0.1; done; [ $COLOR = gray ]"""
+    hosts.run("a", command=("sh", "-c", program))
+    hosts.wait_for("loaded")
+    status, said = hosts.deliver("gray")
+    expect(status == ERROR and "exited with status 0" in str(said), said)
+    expect(hosts.deliver("green")[0] == OK)
+    (story.directory / "crash").touch()
+    hosts.wait_for_start("green", count=2)
+    expect(hosts.reports()["a"]["state"] == "loaded")
+    (story.directory / "crash").touch()
+    hosts.wait_for("rejected")
+    expect(hosts.reports()["a"]["cause"] == "crashed" and hosts.journal()[-1] == ["start", "a", "blue"])
+
+    story.say("the previous values are on no probation")
+    (story.directory / "crash").touch()
+    expect(hosts["a"].wait(60) == 1)
+
+
+@test
+def a_start_tries_the_other_values_only_with_a_check(story):
+    hosts = Hosts(story)
+    hosts.run("a")
+    wait_for_saved(story)
+    hosts["a"].terminate()
+    hosts["a"].wait(60)
+    hosts.put("red")
+    expect(hosts.run("a", soak=()).wait(60) == 1 and hosts.starts("blue") == ["a"], hosts.journal())
+    hosts.run("a", "-check", "[ $COLOR != red ]")
+    hosts.wait_for("rejected")
+    expect(hosts.journal()[-1] == ["start", "a", "blue"], hosts.journal())
+
+    story.say("a new version of the program needs the values that the old one has rejected")
+    hosts["a"].terminate()
+    hosts["a"].wait(60)
+    hosts.run("a", "-check", "[ $COLOR = red ]", command=("sh", "-c", "[ $COLOR = red ] && exec sleep 1000"))
+    hosts.wait_for("loaded")
+
+
+@test
+def a_program_may_finish_its_work_until_the_stop_timeout(story):
+    hosts = Hosts(story)
+    (story.directory / "worker").write_text("""
+    trap 'until [ -e done ]; do sleep 0.1; done; echo finished >>journal; exit' TERM
+    echo start a $COLOR >>journal; sleep 1000 & wait""")
+    hosts.run("a", command=("sh", "-c", "sh worker; exit"))
+    hosts.wait_for_start("blue")
+    hosts.put("green")
+    hosts["a"].wait_for("restarting")
+    time.sleep(11)  # longer than the grace for what a crash leaves behind
+    (story.directory / "done").touch()
+    hosts.wait_for("loaded")
+    expect(hosts.journal()[1] == ["finished"] and "killed" not in hosts.reports()["a"], hosts.journal())
+    hosts["a"].terminate()
+    hosts["a"].wait(60)
+
+    (story.directory / "done").unlink()
+    hosts.run("a", "-stop-timeout", "1s", command=("sh", "worker"))
+    hosts.wait_for_start("green", count=2)
+    expect(hosts.deliver("yellow")[0] == OK and hosts.reports()["a"]["killed"], hosts.reports())
+    hosts["a"].wait_for("killed sh, which did not stop within 1 s")
+    (story.directory / "done").touch()
+
+
+@test
+def saved_values_belong_to_one_cluster_wherever_it_moves(story):
+    production = Team(story)
+    web = production.invite("web", "-run", "shop/prod")
+    hosts = Hosts(story, production.root, web.variables)
+    hosts.run("a")
+    wait_for_saved(story)
+    hosts["a"].terminate()
+    hosts["a"].wait(60)
+    production.nodes[0].kill()
+
+    def save_context(key, address):
+        """As an invitation of the cluster with that key would."""
+        root, folder = Person(story.directory / "root", PHALANX_CLUSTER_KEY=key), f"{story.directory}/{key[:8]}"
+        files = "-tls-ca", f"{folder}/ca.pem", "-tls-cert", f"{folder}/web.pem", "-tls-key", f"{folder}/web.key"
+        for done in (root("cert", "web", "-dir", folder), web("context", "delete", "work"),
+                     web("context", "save", "work", "-addr", address, *files), web("context", "use", "work")):
+            expect(done[0] == OK, done)
+
+    save_context(keyed.NEW, production.nodes[0].address)
+    hosts.run("a", "-timeout", "1s").wait_for("those of another cluster").wait_for("UNAVAILABLE").kill()
+    expect(hosts.starts("blue") == ["a"], hosts.journal())
+    save_context(keyed.OLD, f"127.0.0.1:{reserve_port(story)}")
+    hosts.run("a", "-timeout", "1s")
+    hosts.wait_for_start("blue", count=2)
+
+
+@test
+def without_a_cluster_key_saved_values_belong_to_their_addresses(story):
+    hosts = Hosts(story)
+    hosts.run("a")
+    wait_for_saved(story)
+    hosts["a"].terminate()
+    hosts["a"].wait(60)
+    hosts.server.kill()
+    other = f"127.0.0.1:{reserve_port(story)}"
+    hosts.run("a", "-timeout", "1s", "-addr", other).wait_for("those of another cluster").wait_for("UNAVAILABLE").kill()
+    expect(hosts.starts("blue") == ["a"], hosts.journal())
+    hosts.run("a", "-timeout", "1s", "-addr", f"{other},{hosts.sh.address}")
+    hosts.wait_for_start("blue", count=2)
+
+
+@test
+def the_saved_values_of_3_1_start_a_program_in_an_outage(story):
+    (story.directory / "state").mkdir()
+    for stored in (pathlib.Path(__file__).parent / "stored" / "run-3.1.0").iterdir():
+        shutil.copyfile(stored, story.directory / "state" / stored.name).chmod(0o600)
+    done = run("run", "shop/prod", "-hostname", "a", "-dir", str(story.directory / "state"), "-timeout", "1s", "--",
+               "sh", "-c", "echo $COLOR", PHALANX_ADDR=f"127.0.0.1:{reserve_port(story)}")
+    expect(done[:2] == (OK, b"blue\n"), done)
+
+
+@test
+def values_that_could_not_be_saved_are_saved_later(story):
+    hosts = Hosts(story)
+    hosts.run("a")
+    saved = wait_for_saved(story)
+    saved.parent.rename(story.directory / "away")
+    expect(hosts.deliver("green")[0] == OK)
+    saved.parent.mkdir()
+    write(hosts.sh, "put shop/prod/sub/KEY 1")
+    hosts["a"].wait_for("has the last good values again")
+    expect(b"COLOR=green" in saved.read_bytes() and hosts["a"].output().count("cannot keep") == 1, hosts["a"].output())
+
+
+@test
+def without_a_terminal_the_program_has_its_own_group_and_gets_the_sockets_of_systemd(story):
+    hosts = Hosts(story)
+    (story.directory / "server").write_text("""import os, socket
+assert os.environ["LISTEN_PID"] == str(os.getpid()) and os.environ["LISTEN_FDS"] == "1"
+listener = socket.socket(fileno=3)
+while True:
+    listener.accept()[0].sendall(os.environ["COLOR"].encode())""")
+    listener = socket.create_server(("127.0.0.1", 0))
+    story.at_end(listener.close)
+
+    def start(name, *command):
+        activation = 'export LISTEN_PID=$$ LISTEN_FDS=1; exec "$@" 3<&0 </dev/null'
+        words = CLI, "run", "shop/prod", "-hostname", name, "-dir", "state", "-soak", "1s", "--", *command
+        hosts[name] = subprocess.Popen([*DIE_WITH_US, "sh", "-c", activation, "sh", *words], stdin=listener,
+                                       cwd=story.directory, stderr=subprocess.DEVNULL, start_new_session=True,
+                                       env={**os.environ, "PHALANX_ADDR": hosts.sh.address})
+        story.at_end(lambda: (hosts[name].kill(), hosts[name].wait()))
+
+    def color():
+        with socket.create_connection(listener.getsockname(), 60) as connection:
+            return connection.recv(100)
+
+    start("server", CLI, "register", "services/a", "listed", "--", sys.executable, "server")
+    start("wrapper", "sh", "-c", "trap 'trap - TERM; kill 0' TERM; sleep 1000 & wait")
+    hosts.wait_for("loaded")
+    expect(color() == b"blue" and hosts.deliver("green")[0] == OK and color() == b"green")
+    expect(hosts["wrapper"].poll() is None)
 
 
 if __name__ == "__main__":

@@ -12,10 +12,10 @@ from support.story import CLI, wait_until
 class Background(subprocess.Popen):
     """The CLI, in the story's directory, with its output in a file. It is killed at the story's end."""
 
-    def __init__(self, story, address, *words, **environment):
+    def __init__(self, story, address, *words, program=CLI, **environment):
         with tempfile.NamedTemporaryFile(dir=story.directory, delete=False) as log:
             self.path = pathlib.Path(log.name)
-            super().__init__([*DIE_WITH_US, CLI, *map(str, words)], cwd=story.directory, stdin=subprocess.DEVNULL,
+            super().__init__([*DIE_WITH_US, program, *map(str, words)], cwd=story.directory, stdin=subprocess.DEVNULL,
                              stdout=log, stderr=log, env={**os.environ, "PHALANX_ADDR": address, **environment})
         story.at_end(lambda: (self.kill(), self.wait()))
 
