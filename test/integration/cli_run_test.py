@@ -347,6 +347,8 @@ while True:
     hosts.wait_for("loaded")
     expect(color() == b"blue" and hosts.deliver("green")[0] == OK and color() == b"green")
     expect(hosts["wrapper"].poll() is None)
+    hosts["server"].terminate()  # `register` needs the cluster to leave
+    hosts["server"].wait(60)
 
 
 if __name__ == "__main__":
