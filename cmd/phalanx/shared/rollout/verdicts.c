@@ -1,4 +1,4 @@
-#include "phalanx/config/push/verdicts.h"
+#include "phalanx/shared/rollout/verdicts.h"
 
 #include "base/prefix.h"
 #include "phalanx/output/output.h"

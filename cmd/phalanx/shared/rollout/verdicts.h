@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_PUSH_VERDICTS_H
 #define PHALANX_CLI_PUSH_VERDICTS_H
 
-#include "phalanx/config/push/rollout.h"
+#include "phalanx/shared/rollout/rollout.h"
 
 void push_print_verdict(const struct push_rollout *rollout, const struct mirror_host *host);
 
