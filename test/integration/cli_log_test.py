@@ -123,6 +123,29 @@ def a_user_sees_only_what_they_may_read(story):
 
 
 @test
+def leaves_out_the_reports_of_hosts_unless_they_are_named(story):
+    sh = Shell(story.server().start().address)
+    changes = []
+    for key in "a", ".phalanx-mirrors.txt", "c":
+        write(sh, *(f"put .phalanx-mirrors/c/web-{number} 1" for number in range(30)))
+        changes.insert(0, (write(sh, f"put {key} 1"), "create", key))
+    newest = write(sh, "put .phalanx-mirrors/c/web-1 2")
+    for flags in (), ("-since", "1h"), ("-by", "127.0.0.1"):
+        expect(listed(sh.ok("log", *flags)) == changes, flags)
+    for limit in 1, 2, 3:
+        told = sh.json("log", "-limit", str(limit))
+        expect([one["key"] for one in told["changes"]] == [key for _, _, key in changes[:limit]], told)
+        expect((told["more"], told["complete"]) == (limit < 3, limit == 3), told)
+    for name in (".phalanx-mirrors",), (".phalanx-mirrors/c/",), (".phalanx-mirrors/c/web", "-prefix"):
+        expect(len(listed(sh.ok("log", *name))) == 91, name)
+    expect(listed(sh.ok("log", "-after", str(newest - 1)))[0][0] == newest, "an archive continues from its last line")
+    _, screen = Terminal(story, "phalanx", "log", "-limit", "2", "-addr", sh.address).finish()
+    expect("reports are left out" in screen, screen)
+    _, screen = Terminal(story, *shlex.split(re.search(r"next page is: (.*)", screen)[1])).finish()
+    expect(re.findall(r"(?m)\tcreate\t(.*)$", screen) == ["a"] and "the history ends here" in screen, screen)
+
+
+@test
 def history_of_a_folder_names_the_command_that_lists_it(story):
     sh = Shell(story.server().start().address)
     sh.ok("put", "shop/a", "1")
