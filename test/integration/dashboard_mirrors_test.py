@@ -72,6 +72,19 @@ def the_host_that_rejected_a_change_comes_before_those_that_did_not_try(story):
 
 
 @test
+def a_host_that_vanished_has_rejected_nothing(story):
+    find_browser()
+    node = story.server(DEBUG_KEYS="on").start()
+    put_reports(node, ["new"], "rejected", rejected_by="dead", cause="vanished")
+    put_reports(node, ["old"], "rejected", rejected_by="dead/vanished")
+    put_reports(node, ["dead"], "rejected", cause="vanished")
+    browser = open_data_tab(story, node)
+    wait_for_text(browser, "vanished in its turn with revision 7")
+    text = browser.text("#mirrors")
+    expect(text.count("not tried, because dead has vanished in its turn") == 2 and "rejected" not in text, text)
+
+
+@test
 def reports_are_stale_only_without_a_quorum(story):
     find_browser()
     cluster = story.cluster(3, DEBUG_KEYS="on", **STEADY).start()

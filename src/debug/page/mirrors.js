@@ -28,6 +28,19 @@ const STATES = new Map([
   ['duplicate', { ...BAD, text: 'duplicate name' }],
 ]);
 
+// What has stopped a rollout, for the host that it happened to, and for the others. Any other cause is a rejection.
+const CAUSES = new Map([
+  ['timed_out', { text: 'timed out with revision #', reason: 'has timed out with it' }],
+  ['vanished', { text: 'vanished in its turn with revision #', reason: 'has vanished in its turn' }],
+  ['crashed', { text: 'crashed with revision #', reason: 'has crashed with it' }],
+]);
+
+// A host that does not know the causes copies them with the name, as in web-1/vanished.
+function untriedText(rejecter, cause) {
+  const [host, copiedCause] = rejecter.split('/');
+  return `not tried, because ${visible(host)} ${CAUSES.get(copiedCause ?? cause)?.reason ?? 'has rejected it'}`;
+}
+
 const unknown = (output) => ({ state: { ...OPEN, text: 'unknown' }, output });
 
 function parseOrNull(text) {
@@ -50,13 +63,14 @@ function judged(state, output, lag) {
 
 function reportOf({ value, has_lease: hasLease, lag }) {
   if (!hasLease) return unknown('the report has no lease, so no mirror keeps it; delete its key');
-  const { state: name, revision, target_revision: target, keys, verdict_at_ms: atMs, rejected_by: rejecter, output } = parseOrNull(value) ?? {};
+  const { state: name, revision, target_revision: target, keys, verdict_at_ms: atMs, rejected_by: rejecter, cause, output } = parseOrNull(value) ?? {};
   const state = STATES.get(name);
   if (!state || ![revision, target, keys].every(Number.isInteger) || typeof output !== 'string') {
     return unknown('the key holds no report that this version understands');
   }
   const isUntried = name === 'rejected' && typeof rejecter === 'string';
-  const text = isUntried ? `not tried, because ${visible(rejecter)} has rejected it` : state.text.replace('#', revisionText(target));
+  const ownText = (name === 'rejected' && CAUSES.get(cause)?.text) || state.text;
+  const text = isUntried ? untriedText(rejecter, cause) : ownText.replace('#', revisionText(target));
   return { ...judged({ ...state, text }, output, lag), lag, isUntried, revision, atMs: Number.isInteger(atMs) ? atMs : null };
 }
 
