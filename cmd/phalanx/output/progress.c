@@ -65,6 +65,12 @@ void cli_progress_bar(struct cli_progress *progress, uint64_t done_bytes, uint64
     }
 }
 
+/* The cursor returns to the margin, so that an error overwrites the text. */
+void cli_progress_say(const struct cli_progress *progress, const char *text) {
+    if (progress->is_shown)
+        (void)fprintf(stderr, "\r\033[K%s: %s\r", progress->what, text);
+}
+
 void cli_progress_close(struct cli_progress *progress) {
     if (progress->is_shown)
         fprintf(stderr, "\r\033[K");

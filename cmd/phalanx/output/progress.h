@@ -22,6 +22,8 @@ void cli_progress_add(struct cli_progress *progress, uint64_t count, uint64_t by
 void cli_progress_follow(struct cli_progress *progress, int64_t revision, int64_t newest);
 /* Instead: a bar, if `total_bytes` is not 0. */
 void cli_progress_bar(struct cli_progress *progress, uint64_t done_bytes, uint64_t total_bytes);
+/* Instead: a printable text, at once. It must fit one line. */
+void cli_progress_say(const struct cli_progress *progress, const char *text);
 /* Removes the line; before any other. */
 void cli_progress_close(struct cli_progress *progress);
 

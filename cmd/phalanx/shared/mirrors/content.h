@@ -10,4 +10,8 @@
 enum cli_exit mirror_content_read(struct mirror_content *content, struct cli_caller *caller,
                                   const char *command, struct bytes prefix, int64_t revision);
 
+/* Likewise for one key, which takes the place of the prefix. */
+enum cli_exit mirror_content_read_key(struct mirror_content *content, struct cli_caller *caller,
+                                      const char *command, struct bytes key, int64_t revision);
+
 #endif

@@ -1,12 +1,19 @@
-/* What push -wait prints about the hosts. */
-#ifndef PHALANX_CLI_PUSH_VERDICTS_H
-#define PHALANX_CLI_PUSH_VERDICTS_H
+/* What -wait prints about the hosts. */
+#ifndef PHALANX_CLI_ROLLOUT_VERDICTS_H
+#define PHALANX_CLI_ROLLOUT_VERDICTS_H
 
+#include "phalanx/output/progress.h"
 #include "phalanx/shared/rollout/rollout.h"
 
-void push_print_verdict(const struct push_rollout *rollout, const struct mirror_host *host);
+/* Before the wait: says on stderr if required hosts do not report yet, and why that may be. */
+void rollout_announce(const struct rollout *rollout);
+
+void rollout_print_verdict(const struct rollout *rollout, const struct mirror_host *host);
+
+void rollout_show_progress(const struct rollout *rollout, const struct mirror_tally *tally,
+                           const struct cli_progress *progress);
 
 /* Lists the hosts that have no verdict, sums up, and returns the exit status. */
-enum cli_exit push_conclude(const struct push_rollout *rollout);
+enum cli_exit rollout_conclude(const struct rollout *rollout, const struct mirror_tally *tally);
 
 #endif
