@@ -7,7 +7,7 @@
 /* Of a host's name in the progress, which must fit one line of a terminal. */
 #define SHOWN_NAME_BYTES 24
 
-/* Whether the host reached its verdict before this write. Revisions decide, as clocks may differ. */
+/* Whether the host reached its verdict before the write. Revisions decide, as clocks may differ. */
 static bool is_stored(const struct rollout *r, const struct mirror_host *host) {
     return mirror_state_is_result(host->verdict) &&
            (host->mod_revision <= r->start_revision || host->report.is_stored);
