@@ -57,10 +57,14 @@ static uint64_t milliseconds(clockid_t clock) {
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* A poll is subtracted only when it ends, which must not make the result go back. */
 uint64_t process_cpu_ms(void) {
+    return milliseconds(CLOCK_PROCESS_CPUTIME_ID);
+}
+
+/* A poll is subtracted only when it ends, which must not make the result go back. */
+uint64_t process_work_cpu_ms(void) {
     static _Atomic uint64_t highest_ms;
-    uint64_t used_ms = excess(milliseconds(CLOCK_PROCESS_CPUTIME_ID), busy_poll_cpu_us() / 1000);
+    uint64_t used_ms = excess(process_cpu_ms(), busy_poll_cpu_us() / 1000);
     uint64_t known_ms = atomic_load(&highest_ms);
     while (used_ms > known_ms && !atomic_compare_exchange_weak(&highest_ms, &known_ms, used_ms))
         continue;

@@ -18,8 +18,11 @@ struct process_use {
 /* Resident memory only; takes microseconds. 0: it cannot be read. */
 uint64_t process_memory_bytes(void);
 
-/* CPU time since the start, on all cores, without that of polling (busy_poll.h). */
+/* CPU time since the start, on all cores, as `top` counts it. */
 uint64_t process_cpu_ms(void);
+
+/* Likewise, without the time of polling (busy_poll.h). */
+uint64_t process_work_cpu_ms(void);
 
 /* Read all of it. Counting the open files takes longer the more there are. What cannot be read is
  * 0. */
