@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """A restart does not drop a protection in silence."""
 
+import re
 import subprocess
 
 from support import expect, keyed, main, test
 from support.keyed import NEW, OLD, ask
-from support.story import CLI, SERVER, patient, wait_until
+from support.story import CLI, ROOT, SERVER, patient, wait_until
 from support.tls import Authority
 
 DROPPED = "a protection of an earlier start is now off"
@@ -132,6 +133,83 @@ def a_misspelled_protection_refuses_the_start(story):
                      {"PHALANX_CLUSTER_KEY": OLD}, {"JWT_SECRET": "x"}, {"CERT_FILE": "x", "KEY_FILE": "x"},
                      {"TLS_CERT_FILE": "x", "TLS_KEY_FILE": "x", "CLUSTER_KEY": OLD}):
         expect(run_server(node, "--check-config", **innocent).returncode == 0, innocent)
+
+
+@test
+def another_name_for_a_protection_refuses_the_start(story):
+    node = story.server()
+    for meant, names in {
+        "INITIAL_ROOT_PASSWORD": "INITIAL_ROOT_PASS ROOT_PASSWORD ROOT_PASSWD ROOT_PASSWORD_FILE PHALANX_ROOT_PASSWORD "
+                                 "INITIAL_PASSWORD INITIAL_ADMIN_PASSWORD",
+        "BACKUP_URL": "BACKUP_DIR BACKUP_PATH BACKUP_BUCKET BACKUP_S3_BUCKET BACKUP_DESTINATION",
+        "BACKUP_KEY": "BACKUP_PASSWORD BACKUP_PASSPHRASE BACKUP_SECRET BACKUP_ENCRYPTION_KEY BACKUP_PASSWORD_FILE",
+        "CLUSTER_KEY": "CLUSTER_SECRET CLUSTER_PASSWORD", "GOSSIP_KEY": "GOSSIP_ENCRYPTION_KEY GOSSIP_PASSWORD",
+    }.items():
+        for name in names.split():
+            done = run_server(node, "--check-config", **{name: "hunter2"})
+            expect(done.returncode == 2 and f"{name} is not a setting; did you mean {meant}?" in done.stderr, done)
+    expect(run_server(node, "--etcd", ROOT_PASSWORD="x").returncode == 2)
+    others = ("MYSQL_ROOT_PASSWORD MINIO_ROOT_PASSWORD MONGO_INITDB_ROOT_PASSWORD ADMIN_PASSWORD PASSWORD ROOT_PATH "
+              "ROOT_URL BACKUP_PORT BACKUP_SERVICE_HOST BACKUP_PORT_80_TCP BACKUP_DIR_PORT DB_BACKUP_DIR")
+    done = run_server(node, "--check-config", **dict.fromkeys(others.split(), "x"))
+    expect((done.returncode, done.stderr) == (0, ""), done)
+    for of_the_chart in {"INITIAL_ROOT_PASSWORD": "x"}, {"STATEFUL_SET": "etcd"}:
+        expect(run_server(node, "--etcd", "--", "--check-config", ROOT_PASSWORD="x", **of_the_chart).returncode == 0)
+
+
+@test
+def a_comment_that_is_left_in_a_variable_refuses_the_start(story):
+    node, backup = story.server(), (story.directory / "backup").as_uri()
+    for name, value in (("BACKUP_URL", f"{backup} # hunter2"), ("BACKUP_URL", f"{backup}# hunter2"),
+                        ("DATA_DIR", f"{node.data_dir} #hunter2"), ("INITIAL_ROOT_PASSWORD", "hunter2 # rotated")):
+        done = run_server(node, "--check-config", **{name: value})
+        expect(done.returncode == 2 and f"{name} seems to end with a # comment" in done.stderr, done)
+        expect("hunter2" not in done.stderr, done)
+    (story.directory / "disk #2").mkdir()
+    for innocent in ({"INITIAL_ROOT_PASSWORD": "tulip#42 #1"}, {"DATA_DIR": story.directory / "disk#1"},
+                     {"DATA_DIR": story.directory / "disk #2"}):
+        expect(run_server(node, "--check-config", **innocent).returncode == 0, innocent)
+    expect(run_server(node, "--check-config", "--initial-root-password", "a # b").returncode == 0)
+
+
+def check_as_the_unit(story, content, key="ExecStartPre"):
+    """Runs the unit's command that reads the settings. None: there is no such file."""
+    file, settings = story.directory / "phalanx.env", "/etc/phalanx/phalanx.env"
+    file.unlink(missing_ok=True)
+    if content is not None:
+        file.write_bytes(content)
+    commands = re.findall(rf"(?m)^{key}=\+/usr/local/bin/phalanx-server (\S+) {settings}$",
+                          (ROOT / "deploy/phalanx.service").read_text())
+    expect(len(commands) == 1, commands)
+    return subprocess.run([SERVER, commands[0], file], capture_output=True, text=True, check=False)
+
+
+@test
+def the_service_does_not_start_with_a_line_that_systemd_misreads(story):
+    for line, cause in (
+        (b"export BACKUP_KEY=hunter2", "export"), (b" export\tBACKUP_KEY='hunter2'", "export"),
+        (b"declare -x BACKUP_KEY=hunter2", "ignores this line"), (b"BACKUP-KEY=hunter2", "ignores this line"),
+        (b"BACKUP_KEY: hunter2", "equals sign"), (b"\xef\xbb\xbfBACKUP_KEY=hunter2", "byte order mark"),
+        (b"INITIAL_ROOT_PASSWORD=hunter2 #old", "comment"), (b'BACKUP_URL="s3://hunter2" # nightly', "comment"),
+        (b"AWS_SECRET_ACCESS_KEY= # hunter2", "comment"), (b"INITIAL_ROOT_PASSWORD=hunter2\xe9", "UTF-8"),
+        (b'NODE_REGION="eu\nBACKUP_KEY=hunter2', "quote"), (b'NODE_REGION="eu\nBACKUP_KEY="hunter2"', "quote"),
+        (b"NODE_REGION=eu\\\nBACKUP_KEY=hunter2", "backslash"), (b"# C:\\\nBACKUP_KEY=hunter2", "backslash"),
+        (b"INITIAL_ROOT_PASSWORD=a\\hunter2", "removes the backslash"),
+    ):
+        done = check_as_the_unit(story, b"TLS_CA='a\nb'\n" + line + b"\nTICK_MS=100\n")
+        expect(done.returncode == 2 and done.stderr.count("\n") == 1 and "hunter2" not in done.stderr, line, done)
+        expect("line 3: " in done.stderr and cause in done.stderr, line, done)
+    expect("UTF-8" in check_as_the_unit(story, "BACKUP_KEY=hunter2\n".encode("utf-16")).stderr)
+    expect(check_as_the_unit(story, b"export A=1\nexport B=2\n", "ExecReload").stderr.count("\n") == 2)
+
+    example = (ROOT / "deploy/phalanx.env").read_bytes()
+    for content in (None, b"", example, b"\xef\xbb\xbf" + example.replace(b"\n", b"\r\n"),
+                    re.sub(rb"#(?=[A-Z])", b"", example), b"# export A=1 # caf\xe9\n; old\nset -a\n A = 1",
+                    b"A=tulip#42\nB='a # b'\nC=\"a \\\" # b\"\nEXPORT=export a\n", b"SEEDS=a,\\\n  b\n",
+                    b"A='a\\b'\nB=a\\ b\n",
+                    b'TLS_KEY="-----BEGIN KEY-----\nAA/A+==\n-----END KEY-----\n"\n'):
+        done = check_as_the_unit(story, content)
+        expect((done.returncode, done.stderr) == (0, ""), content, done)
 
 
 @test
