@@ -6,6 +6,9 @@
 #include "base/check.h"
 #include "base/failure.h"
 
+/* Only a rule such as `*` matches this name. */
+#define PUSH_ANY_NAME "any-name-at-all"
+
 /* A git hook's variables name the hook's repository, which need not be that of the directory. Git
  * must also find the repository above a mount point. Call this before any thread starts. */
 void push_git_forget_repository(void);
