@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`phalanx env` starts a program with keys as its variables."""
 
+import shlex
 import subprocess
 
 from support import expect, main, test
@@ -92,6 +93,16 @@ def a_key_that_controls_the_host_must_be_named(story):
                 "LD_SDK_KEY", "NPM_TOKEN", "Payment_Proxy")
     write(sh, *(f"put app/{name} production" for name in innocent))
     expect(sh.ok("env", "app", "--", "printenv", *innocent) == b"production\n" * len(innocent))
+
+
+@test
+def one_command_accepts_all_keys_that_control_the_host(story):
+    sh = Shell(story.server().start().address)
+    write(sh, "put base/JAVA_OPTS old", "put base/PYTHONPATH /lib", "put prod/JAVA_OPTS new",
+          "put prod/NODE_OPTIONS -a")
+    status, out, err = sh("env", "base", "prod", "--", "sh", "-c", "echo $JAVA_OPTS $PYTHONPATH $NODE_OPTIONS")
+    expect((status, out) == (ERROR, b"") and b"base/JAVA_OPTS" not in err, err)
+    expect(sh.ok(*shlex.split(err.decode().partition(": phalanx ")[2])) == b"new /lib -a\n", err)
 
 
 class Rewriter(Threads):

@@ -23,6 +23,10 @@ struct cli_variables {
      * that fails prints its own line, and leaves this empty. */
     struct failure refusal;
 
+    struct bytes *controlling; /* the keys that only need to be named as arguments */
+    size_t controlling_count;
+    size_t controlling_capacity;
+    size_t added_count; /* of the arguments */
     size_t capacity;
     void *by_name; /* a tree of `items`, for tsearch() */
     struct arena arena;
@@ -45,8 +49,14 @@ struct bytes cli_variable_name(const struct cli_place *place, const struct cli_f
  *
  * CLI_EXIT_NOT_FOUND  no key is named like a variable.
  * CLI_EXIT_ERROR      no variable can hold a value, or env_gives_control() objects to a key that is
- *                     not itself one of `names`. */
+ *                     not itself one of `names`. Only the call for the first argument returns
+ *                     this, so that `refusal` names such keys of all arguments. */
 enum cli_exit cli_variables_add(struct cli_variables *variables, const struct cli_folder *folder);
+
+/* Prints the `outcome` and the refusal on stderr. If naming keys helps, the line ends with the
+ * `phalanx env` command that names them all, and starts `program`, which ends with nullptr. */
+void cli_variables_explain(const struct cli_variables *variables, const char *outcome,
+                           const struct cli_flags *flags, const char *const *program);
 
 void cli_variables_close(struct cli_variables *variables);
 
