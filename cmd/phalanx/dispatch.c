@@ -46,7 +46,7 @@ static enum cli_exit run_none(const struct cli_flags *flags, const char *const *
 
 static bool flags_fit(const struct cli_command *command, const struct cli_flags *flags) {
     if (flags->is_env && command->run != cli_run_export) {
-        cli_error("%s: -o must be text or json; only `phalanx export X` takes -o env",
+        cli_error("%s: -o must be text or json; only `phalanx export X` takes -o env or -o docker",
                   command->name);
         return false;
     }

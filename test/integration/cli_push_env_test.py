@@ -1,11 +1,16 @@
 #!/usr/bin/env python3
 """A .env file is the way in and out: `push FILE`, `export -o env`, and contexts. The unit test has the syntax."""
 
+import json
+import os
+import shutil
 import string
+import subprocess
 
 from support import expect, main, test
 from support.background import Background
 from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE, Shell
+from support.story import CLI, Skip
 from support.team import Person, Team
 
 FILE = """# The shop
@@ -19,6 +24,13 @@ EMPTY=
 VALUES = {"NAME": "My Shop", "PASSWORD": "pa$$ #word", "FROM": "My Shop <a@example.com>", "KEY": "one\ntwo\nthree",
           "EMPTY": ""}
 
+PEM = "-----BEGIN KEY-----\nAAAA==\n-----END KEY-----\n"
+# Each character in each place, apart from those that no spelling can hold there.
+AWKWARD = {f"V{number}": value for number, value in enumerate(
+    [PEM, "it's\n# two", "`touch x` $(touch x)", "a;touch x", "é", "C:\\dir", "/bin:~/bin", '{"a": "b\\n"}',
+     '{\n"a": 1\n}',
+     *(form.format(c) for c in string.punctuation.replace("\\", " \t") for form in ("{}", "{}a", "a{}", "a{}b"))])}
+
 
 def start(story):
     return Shell(story.server().start().address), story.directory / ".env"
@@ -26,6 +38,19 @@ def start(story):
 
 def stored(sh, folder):
     return {item["key"].removeprefix(f"{folder}/"): item["value"] for item in sh.json("export", folder)["items"]}
+
+
+def exported(sh, values, form):
+    sh.ok("import", stdin=json.dumps({"items": [{"key": f"shop/{name}", "value": value}
+                                                for name, value in values.items()]}).encode())
+    return sh.ok("export", "shop", "-o", form)
+
+
+def run_advice(story, command):
+    done = subprocess.run(["sh", "-c", command], cwd=story.directory, capture_output=True, check=False,
+                          env={"PATH": f"{os.path.dirname(CLI)}:{os.environ['PATH']}", "HOME": str(story.directory)})
+    expect(done.returncode == OK, command, done)
+    return done.stdout
 
 
 @test
@@ -50,6 +75,91 @@ def a_refusal_names_the_line_and_shows_nothing_of_the_file(story):
     sh.fails(ERROR, "push", "-", "shop", "-delete", stdin=b"# nothing\n", says=["sets no variable"])
     sh.fails(ERROR, "push", "/dev/zero", "shop", says=["line 1: has a zero byte"])
     sh.fails(NOT_FOUND, "export", "shop")
+
+
+@test
+def all_lines_that_node_or_a_shell_reads_otherwise_are_listed(story):
+    sh, file = start(story)
+    file.write_text("SECRET=tulip#42\nNAME=My Shop\nspring.datasource.url=tulip\nNOW=$(tulip)\nURL=db?a=1&b=2\n")
+    status, _, err = sh("push", str(file), "shop")
+    listed = [number for number in range(1, 6) if b"line %d: " % number in err]
+    expect((status, listed) == (ERROR, [1, 3, 4]) and b"tulip" not in err and b"-as-is" in err, err)
+    sh.fails(NOT_FOUND, "export", "shop")
+    file.write_text("SECRET='tulip#42'\nNAME=My Shop\nspring_datasource_url=tulip\nNOW='$(tulip)'\nURL=db?a=1&b=2\n")
+    sh.ok("push", str(file), "shop")
+    expect(stored(sh, "shop")["SECRET"] == "tulip#42")
+    expect(b"-as-is" not in sh("push", "-", "shop", stdin=b"A=a#b\nB=$b\n")[2], "the flag would not help")
+
+
+@test
+def exports_and_contexts_of_3_1_still_load(story):
+    sh, _ = start(story)
+    sh.ok("push", "-", "usual", stdin=rb"""PEM="-----BEGIN KEY-----\nAAAA==\n-----END KEY-----\n"
+JSON="{\r\n\"a\": \"b\\n\"}"
+MIXED="it's \"a\" b"
+DIR=C:\dir\
+# No quotes can hold the value of PRICE, so it is set in steps.
+PRICE='$'
+PRICE="it's ${PRICE}5"
+""")
+    expect(stored(sh, "usual") == {"PEM": PEM, "JSON": '{\r\n"a": "b\\n"}', "MIXED": 'it\'s "a" b', "DIR": "C:\\dir\\",
+                                   "PRICE": "it's $5"})
+    doubtful = b'''NOTE="Don't forget `touch x`"\nSAY=it's "a"\na.b=1\n'''
+    expect(sh("push", "-", "rare", stdin=doubtful)[0] == ERROR)
+    sh.ok("push", "-", "rare", "-as-is", stdin=doubtful)
+    expect(stored(sh, "rare") == {"NOTE": "Don't forget `touch x`", "SAY": 'it\'s "a"', "a.b": "1"})
+
+    team, guest = Team(story), Person(story.directory / "guest")
+    team.root.ok("user", "add", "bob:it's `$5\"")
+    invitation = team.root.ok("invite", "ann", "-read", "a")
+    expect(all(line.startswith(b"PHALANX_") for line in invitation.splitlines()), "Docker needs one line for each")
+    steps = b"PHALANX_USER='$'\nPHALANX_USER=\"bob:it's `${PHALANX_USER}5\"\nPHALANX_USER=${PHALANX_USER}\"\n"
+    guest.ok("context", "save", "new", stdin=invitation + steps)
+    (story.directory / "guest/phalanx/contexts/old").write_bytes(invitation + steps)
+    for name in "old", "new":
+        expect(guest.json("whoami", "-context", name)["user"] == "bob")
+    guest.fails(ERROR, "context", "save", "broken", "-addr", sh.address, "-user", "bob:it's\n$5", says=["PHALANX_USER"])
+
+
+@test
+def only_a_file_that_is_named_like_one_is_read_as_variables(story):
+    sh, _ = start(story)
+    sh.ok("put", "config/Caddyfile", "kept")
+    for name in "app.conf", "Makefile", "envoy.ini", "inventory", "my app.properties":
+        file = story.directory / "env" / name
+        file.parent.mkdir(exist_ok=True)
+        file.write_text("color = blue\n")
+        sh.fails(ERROR, "push", str(file), "config/", "-delete", says=["not named like a .env file"])
+    expect(stored(sh, "config") == {"Caddyfile": "kept"})
+    for advice in sh("push", str(file), "config", "-addr", sh.address)[2].decode().split("`")[1::2]:
+        run_advice(story, advice)
+    expect(stored(sh, "config") == {"Caddyfile": "kept", "my app.properties": "color = blue\n", "color": "blue"})
+
+    for name in ".env.local", "prod.env", "PROD.ENV", "env", "env-prod.txt", "environment", ".envrc", "dotenv":
+        (story.directory / name.upper()).mkdir(exist_ok=True)
+        (story.directory / name.upper() / name).write_text("A=1\n")
+        sh.ok("push", str(story.directory / name.upper() / name), "shop")
+    for script in "phalanx push /dev/stdin shop -addr $0 <env/app.conf", "phalanx push <(echo A=2) shop -addr $0":
+        run_advice(story, f"bash -c '{script}' {sh.address}")
+    expect(stored(sh, "shop") == {"A": "2", "color": "blue"})
+
+
+@test
+def push_names_the_keys_that_env_will_refuse(story):
+    sh, file = start(story)
+    file.write_text("NODE_OPTIONS=--no-warnings\nNODE_ENV=production\nJAVA_OPTS=-Xmx1g\n")
+    status, _, err = sh("push", str(file), "shop", "-addr", sh.address)
+    expect(status == OK and b"warning" in err and b"NODE_ENV" not in err, err)
+    command = err.decode().rpartition(": ")[2].replace("CMD", "printenv NODE_OPTIONS JAVA_OPTS")
+    expect(run_advice(story, command) == b"--no-warnings\n-Xmx1g\n")
+    sh.ok("push", str(file), "shop", "-check")
+    expect(b"shop/LARGE" in sh("push", "-", "shop", stdin=b"LARGE=" + b"x" * 2**17)[2])
+
+
+@test
+def too_many_variables_are_refused_while_they_are_read(story):
+    sh, _ = start(story)
+    sh.fails(ERROR, "push", "-", "shop", stdin=b"A=1\n" * 1_000_001, says=["line 1000001: ", "1,000,000"])
 
 
 @test
@@ -100,14 +210,46 @@ def import_names_the_command_that_reads_it(story):
 @test
 def an_export_is_read_back_exactly(story):
     sh, _ = start(story)
-    values = VALUES | {"ALL": string.punctuation, "MIXED": "it's ${NAME}\r\n\"é\"", "PATH": "C:\\dir\\", "a.b": " "}
-    for name, value in values.items():
-        sh.ok("put", f"shop/{name}", "-", stdin=value.encode())
-    sh.ok("push", "-", "copy", stdin=sh.ok("export", "shop", "-o", "env"))
+    values = VALUES | AWKWARD
+    sh.ok("push", "-", "copy", stdin=exported(sh, values, "env"))
     expect(stored(sh, "copy") == values)
     revision = sh.json("put", "shop/NAME", "echoed\n")["revision"]
     expect(sh.ok("export", "shop/NAME", "-o", "env") == b"NAME=echoed\n", "as `env` gives it to a program")
     expect(sh.ok("export", "shop/NAME", "-o", "env", "-rev", str(revision - 1)) == b"NAME='My Shop'\n")
+
+
+@test
+def a_shell_reads_an_export_exactly_and_runs_nothing(story):
+    sh, file = start(story)
+    file.write_bytes(exported(sh, AWKWARD, "env"))
+    for shell in "sh", "bash":
+        out = run_advice(story, f"{shell} -ac '. ./.env; env -0'").decode()
+        expect(AWKWARD.items() <= dict(entry.split("=", 1) for entry in out.split("\0")[:-1]).items(), shell, out)
+    expect(not (story.directory / "x").exists())
+    refused = {"NOTE": "Don't forget `touch x`", "PRICE": "it's $5", "CRLF": "a\r\nb", "DIR": "C:\\", "TEXT": "${A}"}
+    for name, value in refused.items():
+        sh.ok("put", f"shop/{name}", "-", stdin=value.encode())
+    expect(sh.fails(ERROR, "export", "shop", "-o", "env", says=[f"shop/{name}" for name in refused]) == b"")
+
+
+@test
+def node_reads_an_export_exactly(story):
+    program = "console.log(JSON.stringify(util.parseEnv(fs.readFileSync(0, 'utf8'))))"
+    if not shutil.which("node") or subprocess.run(["node", "-e", "util.parseEnv('')"], check=False).returncode != 0:
+        raise Skip("it needs a Node.js that reads .env files")
+    sh, _ = start(story)
+    read = json.loads(subprocess.check_output(["node", "-e", program], input=exported(sh, AWKWARD, "env")))
+    expect(read == AWKWARD, read.items() ^ AWKWARD.items())
+
+
+@test
+def docker_gets_values_without_quotes(story):
+    sh, _ = start(story)
+    values = {"A": "My Shop", "B": " it's `$5` \"a\" #\\", "C": ""}
+    expect(exported(sh, values, "docker").decode() == "".join(f"{name}={value}\n" for name, value in values.items()))
+    sh.ok("put", "shop/KEY", "-", stdin=PEM.encode())
+    expect(sh.fails(ERROR, "export", "shop", "-o", "docker", says=["shop/KEY", "one line"]) == b"")
+    sh.fails(USAGE, "get", "shop/A", "-o", "docker", says=["text or json"])
 
 
 @test
@@ -124,10 +266,10 @@ def an_export_of_a_key_that_is_also_a_folder_has_the_variables_of_env(story):
 @test
 def an_export_says_what_no_file_can_hold(story):
     sh, _ = start(story)
-    for key in "shop/A", "shop/eu/B", "shop/a-b":
+    for key in "shop/A", "shop/eu/B", "shop/a-b", "shop/a.b":
         sh.ok("put", key, "1")
     status, out, err = sh("export", "shop", "-o", "env")
-    expect((status, out) == (OK, b"A=1\n") and b"left out 2" in err, out, err)
+    expect((status, out) == (OK, b"A=1\n") and b"left out 3" in err, out, err)
     for value in b"\xff", b"a\0b":
         sh.ok("put", "shop/Z", "-", stdin=value)
         expect(sh.fails(ERROR, "export", "shop", "-o", "env", says=["shop/Z"]) == b"", "a part was printed")

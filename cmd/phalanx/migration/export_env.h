@@ -1,4 +1,4 @@
-/* `phalanx export X -o env`. */
+/* `phalanx export X -o env`, and `-o docker`. */
 #ifndef PHALANX_CLI_EXPORT_ENV_H
 #define PHALANX_CLI_EXPORT_ENV_H
 

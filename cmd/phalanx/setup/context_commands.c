@@ -46,8 +46,7 @@ static bool write_variable(FILE *file, size_t index, const char *value) {
         }
         value = path;
     }
-    cli_context_print_variable(file, index, value);
-    return true;
+    return cli_context_print_variable(file, index, value);
 }
 
 /* The cluster key is root access, so it stays out of a context with another identity. */

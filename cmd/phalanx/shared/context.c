@@ -14,29 +14,12 @@ static bool is_applied;
 static char applied_path[PATH_MAX];
 static const char *applied_user; /* NULL: the user is not from a context */
 
-/* CONTEXT_COUNT: a context has no such variable. */
-static size_t index_of(const char *name) {
-    size_t index = 0;
-    while (index < CONTEXT_COUNT && strcmp(name, cli_context_variables[index]) != 0)
-        index++;
-    return index;
-}
-
-/* Stored contexts have these values without any escapes: a password, a file's name, and a bundle of
- * certificates that begins with a comment. */
-static bool is_verbatim(const char *name, const char *text) {
-    size_t index = index_of(name);
-    if (index == CONTEXT_USER)
-        return strchr(text, ':') != NULL && strchr("\"'", text[0]) == NULL;
-    bool is_bundle = text[0] == '"' && text[1] != '-' && strstr(text, "\\n-----END ") != NULL;
-    return index >= CONTEXT_FIRST_PATH && (is_bundle || access(text, F_OK) == 0);
-}
-
-static bool set_variable(const struct cli_dotenv_variable *variable, struct failure *ret_refusal) {
-    size_t index = index_of(variable->name);
-    if (index == CONTEXT_COUNT)
-        return FAILURE(ret_refusal, false, "line %zu: must be like PHALANX_ADDR=host:port",
-                       variable->line);
+static bool set_variable(const char *file_name, const struct cli_dotenv_variable *variable) {
+    size_t index = cli_context_index_of(variable->name);
+    if (index == CONTEXT_COUNT) {
+        cli_error("%s, line %zu: must be like PHALANX_ADDR=host:port", file_name, variable->line);
+        return false;
+    }
     char *value = strdup(variable->value);
     CHECK(value != NULL);
     if (index == CONTEXT_ADDR)
@@ -59,7 +42,7 @@ static char *reread_user(const char *user) {
     int fd = user == applied_user ? open(applied_path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
     if (fd < 0)
         return NULL;
-    struct cli_dotenv file = {.is_verbatim = is_verbatim};
+    struct cli_dotenv file = {.is_lenient = true, .is_verbatim = cli_context_is_verbatim};
     const char *found = cli_dotenv_read(&file, fd)
                             ? cli_dotenv_find(&file, cli_context_variables[CONTEXT_USER])
                             : NULL;
@@ -70,13 +53,13 @@ static char *reread_user(const char *user) {
 }
 
 bool cli_context_read(int fd, const char *name, struct cli_flags *flags) {
-    struct cli_dotenv file = {.is_verbatim = is_verbatim};
+    struct cli_dotenv file = {.is_lenient = true, .is_verbatim = cli_context_is_verbatim};
     forget_credentials();
     bool is_read = cli_dotenv_read(&file, fd);
     for (const struct cli_dotenv_variable *v = file.variables; is_read && v != NULL; v = v->next)
-        is_read = set_variable(v, &file.refusal);
-    if (!is_read)
-        cli_error("%s, %s", name, file.refusal.text);
+        is_read = set_variable(name, v);
+    if (file.refusal_count > 0) /* the first one shows that this is another kind of file */
+        cli_error("%s, %s", name, file.refusals[0]);
     cli_dotenv_close(&file);
     cli_flags_read_variables(flags);
     return is_read;

@@ -7,9 +7,10 @@
 /* Whether the argument of `push` is such a file: `-` for stdin, or anything but a directory. */
 bool push_is_env_file(const char *path);
 
-/* Adds the items in no order. False: a line on stderr says why the file is refused, as it is if it
- * sets no variable. */
-MUST_USE bool push_env_file_read(const char *path, const struct cli_place *target,
-                                 struct cli_folder *folder);
+/* Adds the items in no order, and warns of those that `phalanx env` would refuse. False: stderr
+ * says why the file is refused, as it is if it sets no variable, or is a regular file that is not
+ * named like a .env file. */
+[[nodiscard]] bool push_env_file_read(const char *path, const struct cli_flags *flags,
+                                      const struct cli_place *target, struct cli_folder *folder);
 
 #endif
