@@ -285,7 +285,7 @@ def refuses_a_worktree_or_submodule_without_its_repository(story):
     expect(revision(sh) == 1)
     sh.ok("push", conf, "app", "-include-private")
     (folder / ".git").rmdir()
-    sh.ok("push", conf, "archive")
+    sh.fails(ERROR, "push", conf, "app", says=["prod.env is ignored by git"])
 
     subprocess.run(["git", "init", "-q", "--separate-git-dir", story.directory / "repository", folder], check=True)
     below_ceiling = Operator(story, sh, GIT_CEILING_DIRECTORIES=str(folder))
@@ -395,7 +395,7 @@ def a_split_push_that_stops_midway_says_so(story):
 
 @test
 def a_target_too_large_for_one_guard_is_written_and_then_checked(story):
-    sh, file = start(story)
+    sh, file = start(story)[0], story.directory / ".env"
     file.write_text("".join(f"V{n}=1\n" for n in range(270_000)))  # more than one transaction may visit
     sh.ok("push", str(file), "app", "-split", "-timeout", "60s")
     sh.ok("put", "app/V0", "theirs")
