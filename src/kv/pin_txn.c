@@ -43,7 +43,11 @@ enum status kv__pin_range(struct kv_machine *m, const struct kv_range *range,
     struct kv_pin *pin = CONTAINER_OF(m, struct kv_pin, machine);
     const struct kv_request *txn = pin->request;
     struct collector c = {.pin = pin, .outer = pin->output};
-    const struct kv_request request = {.operation = KV_RANGE, .range = *range};
+    size_t page_bytes = kv_range_is_in_key_order(range) ? txn->page_bytes : 0; /* first_pages.h */
+    const struct kv_request request = {.operation = KV_RANGE,
+                                       .range = *range,
+                                       .page_bytes = page_bytes,
+                                       .skips_count = page_bytes > 0};
     const struct kv_output output = {&c, on_check, on_measure, on_reserve, on_begin, on_add};
     struct kv_response response = {.revision = m->meta.revision};
     pin->request = &request;

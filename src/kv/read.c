@@ -1,6 +1,7 @@
 /* Reads of the applied state. */
 #include "kv/alarm.h"
 #include "kv/auth.h"
+#include "kv/first_pages.h"
 #include "kv/lease.h"
 #include "kv/origin.h"
 #include "kv/permission.h"
@@ -92,6 +93,15 @@ static void answer(struct kv_machine *m, const struct kv_request *request,
     CHECK(!"a read");
 }
 
+static void check_and_answer(struct kv_machine *m, const struct kv_request *request,
+                             struct kv_response *response) {
+    enum status status = kv__permission_check(m, request, response);
+    if (status != STATUS_OK)
+        response->status = status;
+    else if (response->problem == KV_PROBLEM_NONE)
+        answer(m, request, response);
+}
+
 bool kv_machine_can_read(const struct kv_machine *m, const struct kv_request *request) {
     enum kv_operation operation = request->operation;
     return !m->is_paused || (operation != KV_LEASE_RENEW && operation != KV_LEASE_READ &&
@@ -103,11 +113,8 @@ void kv_machine_read(struct kv_machine *m, const struct kv_request *request,
     struct kv_response response = {0};
     arena_clear(&m->results);
     arena_clear(&m->scratch);
-    enum status status = kv__permission_check(m, request, &response);
-    if (status != STATUS_OK)
-        response.status = status;
-    else if (response.problem == KV_PROBLEM_NONE)
-        answer(m, request, &response);
+    if (!kv__first_pages_read(m, request, &response))
+        check_and_answer(m, request, &response);
     response.revision = m->meta.revision;
     response.term = m->meta.applied_term;
     *ret_response = response;
