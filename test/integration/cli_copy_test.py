@@ -153,16 +153,24 @@ def cp_leaves_leases_alone_and_mv_takes_them_along(story):
 def a_concurrent_change_stops_the_whole_write(story):
     sh = start(story, {f"a/{n:03}": "1" for n in range(100)})
     relay = Relay(story, sh.address, "Txn")
+
+    def at_the_write(interfere):
+        """The first transaction only reads."""
+        def after_the_read(send, _):
+            relay.interfere = interfere
+            return send()
+        relay.interfere = after_the_read
+
     for command, words in (("cp", ("put", "b/new", "x")), ("mv", ("put", "b/099", "x")), ("mv", ("put", "a/099", "x")),
                            ("mv", ("put", "a/new", "x")), ("mv", ("delete", "a/050"))):
-        relay.interfere = lambda send, _, words=words: sh.ok(*words) and send()
+        at_the_write(lambda send, _, words=words: sh.ok(*words) and send())
         then = revision(sh)
         sh.fails(PRECONDITION, command, "a", "b", "-addr", relay.address, says=["another client"])
         expect(revision(sh) == then + 1, command, words)
         sh("delete", "-prefix", "b/")
-    relay.interfere = lambda send, _: sh.ok("put", "a-neighbor", "x") and send()
+    at_the_write(lambda send, _: sh.ok("put", "a-neighbor", "x") and send())
     sh.ok("mv", "a", "b", "-addr", relay.address)
-    relay.interfere = lambda send, context: send() and context.abort(grpc.StatusCode.UNAVAILABLE, "lost")
+    at_the_write(lambda send, context: send() and context.abort(grpc.StatusCode.UNAVAILABLE, "lost"))
     status, _, err = sh("mv", "b", "c", "-addr", relay.address)
     expect(status == OK and b"response was lost" in err and values(sh)["c/099"] == "x", status, err)
 

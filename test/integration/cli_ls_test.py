@@ -147,7 +147,7 @@ def one_request_lists_a_folder(story):
         return pages[-1]
     relay.interfere = count
     expect(len(Shell(relay.address).ok("ls", "f/").split()) == 100 and len(pages) == 1, len(pages))
-    expect(len(Shell(relay.address).ok("ls", "f").split()) == 100 and len(pages) == 3, "one more finds no key f")
+    expect(len(Shell(relay.address).ok("ls", "f").split()) == 100 and len(pages) == 2, "after the first keys")
 
 
 @test

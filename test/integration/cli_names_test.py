@@ -6,9 +6,10 @@ import shlex
 
 from support import expect, main, test
 from support.backup import Archive, now, start as start_with_backup, wait_until_stored
+from support.metered_link import MeteredLink
 from support.mirrors import Site, files_in, write
 from support.relay import Relay
-from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE, Shell
+from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE, Shell, run
 from support.story import wait_until
 from support.team import Team
 from support.undo import Operator
@@ -129,27 +130,79 @@ def many_neighbors_hide_no_part_of_a_name(story):
     expect(column(sh.ok("export", "dns/shop"), 0) == column(sh.ok("ls", "dns/shop"), 0) == sorted(OWN))
 
 
-class CountingRelay(Relay):
-    count = 0
+def expect_requests(story, server, counts, logins=0, **variables):
+    link = MeteredLink(server.address)
+    story.at_end(link.end)
+    for line, count in counts.items():
+        command, *words = line.split()
+        link.reset()
+        status, _, err = run(command, "-addr", link.address, "-timeout", "60s", *words, **variables)
+        expect((status, link.calls - logins) == (OK, count), line, link.calls, err)
 
-    def service(self, details):
-        self.count += details.method.endswith(("/Range", "/Scan"))
-        return super().service(details)
+
+def variables_in(folder, value, count=30):
+    return {f"{folder}/A{number:04}": value for number in range(count)}
 
 
 @test
-def a_name_costs_one_read_more_than_its_folder(story):
+def a_key_and_its_folder_cost_one_request(story):
     server = story.server().start()
-    Operator(story, server).fill({"staging/A": "1", "prod/A": "1"})
-    relay, files = CountingRelay(story, server.address, None), story.directory / "files"
+    sh = Operator(story, server)
+    sh.fill(variables_in("staging", "1") | variables_in("prod", "2") | {"prod/sub/B": "3", "TOKEN": "5"})
+    then, files = revision(sh), story.directory / "files"
     files.mkdir()
-    (files / "A").write_text("1")
-    for line, reads in (("env prod/ -- true", 1), ("env prod -- true", 2), ("cp staging/ prod/", 2),
-                        ("cp staging prod", 4), ("diff staging prod", 5), (f"push {files} prod", 1)):
-        command, *words = line.split()
-        relay.count = 0
-        Shell(relay.address).ok(command, "-timeout", "60s", *words)
-        expect(relay.count == reads, line, relay.count)
+    (files / "A0000").write_text("pushed")
+    expect_requests(story, server, {
+        "ls prod": 1, "ls prod/": 1, "ls -R prod": 1, "ls TOKEN": 1,
+        "env prod -- true": 1, "env prod/ -- true": 1, "env staging prod TOKEN -- true": 1,
+        "diff staging prod": 1, f"diff prod -rev {then}": 1,
+        "cp staging prod": 3, f"cp prod prod -rev {then} -delete": 3, "cp TOKEN prod": 3, "mv staging new": 2,
+        f"push {files} prod": 3})
+
+
+@test
+def a_user_of_only_one_part_needs_no_further_request(story):
+    server = story.server(BCRYPT_COST=4).start()
+    sh = Operator(story, server)
+    sh.fill(variables_in("app", "1") | {"app": "secret", "TOKEN": "1", "TOKEN/other": "secret"})
+    for name in "root", "ann":
+        sh.ok("user", "add", name, stdin=b"pw\n")
+        sh.ok("role", "add", name)
+        sh.ok("user", "grant", name, name)
+    for permission in ("app/", "-prefix"), ("new/", "-prefix"), ("TOKEN",):
+        sh.ok("role", "grant", "ann", "readwrite", *permission)
+    sh.ok("auth", "enable")
+    ann = Operator(story, server, PHALANX_USER="ann:pw")
+    ann.ok("put", "new/A0000", "own")
+    expect_requests(story, server, {"ls app": 1, "env app TOKEN -- true": 1, "diff app new": 1, "cp app new": 3},
+                    logins=1, PHALANX_USER="ann:pw")
+    expect(b"secret" not in ann.ok("env", "-timeout", "60s", "app", "TOKEN", "--", "env"))
+    expect("result=refused" not in server.log())
+
+    story.say("the relay drops the request's metadata, so the server refuses the transaction as etcd does")
+    etcd = Shell(Relay(story, server.address, None, forwards="token").address)
+    for words in (("env", "app", "TOKEN", "--", "printenv", "A0029", "TOKEN"), ("ls", "app"), ("ls", "TOKEN"),
+                  ("diff", "app", "new", "-check"), ("cp", "TOKEN", "new", "-dry-run")):
+        words = (words[0], "-timeout", "60s", "-user", "ann:pw", *words[1:])
+        expect(etcd.ok(*words) == ann.ok(*words), words)
+
+
+@test
+def the_keys_after_the_first_page_follow_it(story):
+    server = story.server().start()
+    sh = Operator(story, server)
+    flat, deep = variables_in("flat", "x" * 200, 2500), variables_in("tree/deep", "", 2500)
+    sh.fill(flat | deep | {"flat": "key", "tree": "key", "tree/a": "", "tree/z/last": "", "flat-eu/A": ""})
+    for shell in sh, Shell(Relay(story, server.address, None).address):  # the relay leaves only etcd's limits
+        expect(shell.ok("ls", "flat").decode().split() == ["flat", *flat])
+        expect(shell.ok("ls", "tree").decode().split() == ["tree", "tree/a", "tree/deep/", "tree/z/"])
+        expect(shell.ok("ls", "-R", "tree").decode().split() == ["tree", "tree/a", *deep, "tree/z/last"])
+        shell.ok("cp", "flat", "copy")
+        shell.ok("diff", "copy", "flat", "-check")
+        printed = shell.ok("env", "-timeout", "60s", "copy", "--", "printenv", "copy", "A2499")
+        expect(printed.split() == [b"key", b"x" * 200])
+        expect(shell.ok("cp", "flat/A2499", "copy/") == b"no changes\n", "a key of the target beyond its first page")
+        sh.ok("delete", "-prefix", "copy")
 
 
 @test
@@ -186,7 +239,7 @@ def a_target_that_unix_would_take_as_the_parent_is_refused(story):
     (files / "PORT").write_text("1")
     for words in (("cp", "staging/web", "prod/", "-delete"), ("cp", "staging/web", "prod"),
                   ("cp", "staging/api", "prod", "-delete"), ("cp", "staging/web", "flat/", "-delete"),
-                  ("mv", "staging/web", "prod/"), ("diff", "staging/web", "prod/"), ("push", str(files), "prod/")):
+                  ("mv", "staging/web", "prod/"), ("push", str(files), "prod/")):
         sh.fails(USAGE, *words, says=["nothing was changed", f"{words[1]}/ {words[2]}\n"])
     sh.fails(USAGE, "push", str(files.rename(story.directory / "api")), "prod", "-delete", says=["prod/api"])
     expect(sh.keys() == keys)
@@ -213,6 +266,27 @@ def the_first_push_of_a_service_does_not_replace_the_other_services(story):
     sh.ok("push", str(story.directory / "api"), "prod", "-delete")
     sh.ok("push", str(story.directory / "web"), "mixed/")
     expect(set(sh.keys()) == {"prod/conf/a", "mixed/db/URL", "mixed/REGION", "mixed/PORT"})
+
+
+@test
+def only_a_write_is_refused_and_keys_that_it_spares_do_not_count(story):
+    sh = start(story, {"staging/web/PORT": "1", "prod/web/PORT": "2", "flat/KEY": "3"})
+    files = story.directory / "web"
+    files.mkdir()
+    (files / "PORT").write_text("1")
+    expect(differences(sh, "staging/web", "prod/") == b"delete\tstaging/web/PORT\ncreate\tprod/web/PORT\n")
+    expect(sh("push", str(files), "prod/", "-check")[0] == PRECONDITION)
+    sh.fails(USAGE, "push", str(files), "prod/", "-dry-run", says=["prod/web"])
+    sh.ok("cp", "staging/web", "flat/")
+    for target, words in ("pushed", ("push", str(files))), ("copied", ("cp", "staging/web")):
+        for name in "hosts/host-1", "web/host-1":
+            sh.ok("put", f"{target}/{name}", "up", "-ttl", "1h")
+        sh.ok("put", f"{target}/db/URL", "another service")
+        expect(sh(*words, f"{target}/", "-delete")[0] == USAGE, words)
+        sh.ok("delete", f"{target}/db/URL")
+        expect(sh(*words, f"{target}/", "-delete")[0] == OK, words)
+        expect(column(sh.ok("ls", "-R", target), 0)
+               == [f"{target}/{name}" for name in ("PORT", "hosts/host-1", "web/host-1")])
 
 
 @test
@@ -264,9 +338,29 @@ def an_equal_value_keeps_its_lease(story):
     (story.directory / "files").mkdir()
     (story.directory / "files/service").write_text("up")
     sh.ok("diff", "a", "b", "-check")
-    for words in ("cp", "a", "b"), ("cp", "b", "b", "-rev", then), ("push", str(story.directory / "files"), "b"):
+    for words in ("cp", "a", "b"), ("cp", "a", "b", "-rev", then), ("push", str(story.directory / "files"), "b"):
         expect(sh.ok(*words, "-delete") == b"no changes\n", words)
     expect(sh.json("lease", "show", lease)["keys"] == [{"key": "b/service"}])
+
+
+@test
+def a_rollback_makes_a_key_permanent_again_but_no_registration(story):
+    sh = start(story, {"app/PORT": "80", "app/host": "up"})
+    then = revision(sh)
+    time = now()
+    sh.ok("delete", "app/host")
+    lease = sh.json("put", "app/host", "up", "-ttl", "1h")["lease"]
+    for name, *past in ("app", "-rev", then), ("app/PORT", "-rev", then), ("app/", "-time", time, "-delete"), ("",):
+        mistake = sh.json("put", "app/PORT", "80", "-ttl", "1h")
+        if name:
+            expect(sh.ok("cp", name, name, *past).startswith(b"update\tapp/PORT\n"), name)
+        else:
+            sh.ok("undo", "app", "-all-changes", "-revisions", str(mistake["revision"]), "-yes")
+        sh.ok("lease", "revoke", mistake["lease"])
+        expect(sh.keys() == {"app/PORT": "80", "app/host": "up"}, name)
+    result = sh.json("cp", "app", "app", "-rev", then)
+    expect((result["changes"], result["still_differing"]) == ([], [{"key": "app/host"}]), result)
+    expect(sh.json("lease", "show", lease)["keys"] == [{"key": "app/host"}])
 
 
 @test

@@ -145,6 +145,18 @@ def each_key_that_a_lease_keeps_different_is_named(story):
 
 
 @test
+def a_mistaken_ttl_is_rolled_back(story):
+    server, tab = open_alone(story)
+    sh = Shell(server.address)
+    sh.ok("put", "app/port", "80")
+    mistake = sh.json("put", "app/port", "80", "-ttl", "1h")
+    roll_back(tab, mistake["revision"])
+    sh.ok("lease", "revoke", mistake["lease"])
+    expect(values(server.client(), "port") == ["80"])
+    tab.expect_quiet()
+
+
+@test
 def a_deleted_folder_comes_back_and_undo_deletes_it_again(story):
     server, tab = open_alone(story)
     client = server.client()
@@ -230,13 +242,14 @@ def a_refusal_after_a_lost_response_does_not_deny_the_write(story):
 @test
 def a_rollback_stops_at_hidden_values_and_works_after_them(story):
     cluster = SecureCluster(story)
-    for words in "put shop/password leaked", "put shop/password new", "hide shop/password", "put shop/color red":
+    for words in "put shop/password leaked", "put shop/password new", "put shop/color red", "hide shop/password":
         cluster.ok(*words.split())
     color, password, _ = (int(line.split("\t")[0]) for line in cluster.ok("log", "shop/").splitlines())
     tab = cluster.open_tab()
     tab.select_folder("shop/")
     tab.review_rollback(password)
-    expect("hidden from this user" in tab.text("#rollback-problem") and "leaked" not in tab.text("body"))
+    expect('"shop/password", which is hidden from this user; root' in tab.text("#rollback-problem"))
+    expect("leaked" not in tab.text("body"))
     tab.key("Escape")
     tab.review_rollback(color)
     tab.fill("#rollback-message", "too red")

@@ -4,6 +4,10 @@
 
 #include "phalanx/client/caller.h"
 
+/* The bounds of the first page, for Phalanx and for etcd. */
+constexpr size_t CLI_FIRST_PAGE_BYTES = 128 * KIB;
+constexpr int64_t CLI_FIRST_PAGE_ITEMS = 4;
+
 struct cli_pager {
     struct cli_caller *caller;
     const char *command;
@@ -29,6 +33,10 @@ void cli_pager_close(struct cli_pager *pager);
 
 /* Read the next page; there is one unless the pager is at its end. As cli_caller_etcd(). */
 enum cli_exit cli_pager_read(struct cli_pager *pager);
+
+/* In place of the first read: borrows a page that was read at the pager's revision. */
+void cli_pager_begin_with(struct cli_pager *pager, const struct kv_result *page,
+                          uint64_t cluster_id);
 
 /* A scan leaves out the keys before this one, and never moves back. Empty: all further keys. */
 void cli_pager_skip_to(struct cli_pager *pager, struct bytes key);

@@ -2,14 +2,17 @@
 
 #include "base/json.h"
 #include "base/mix.h"
+#include "phalanx/shared/folder/rewind.h"
 
 /* Of the old and new values together. A browser needs seconds to draw a larger diff. */
 #define PREVIEW_BYTES_MAX (8 * MIB)
 
 bool cli_rollback_init(struct cli_rollback *rollback, const char *command, struct bytes folder) {
-    *rollback =
-        (struct cli_rollback){.source.command = command,
-                              .changes = {&rollback->source, .deletes = true, .may_empty = true}};
+    *rollback = (struct cli_rollback){.source.command = command,
+                                      .changes = {.source = &rollback->source,
+                                                  .deletes = true,
+                                                  .may_empty = true,
+                                                  .is_rollback = true}};
     return cli_place_init(&rollback->source.place, folder, false) &&
            cli_place_init(&rollback->changes.target, folder, false);
 }
@@ -41,9 +44,22 @@ static void spare_overwritten(struct cli_rollback *rollback, const struct cli_fo
     changes->revision = now->revision;
 }
 
+static enum cli_exit read_source(struct cli_rollback *rollback, struct cli_caller *caller) {
+    struct cli_survey survey = {.caller = caller,
+                                .command = rollback->source.command,
+                                .revision = rollback->revision,
+                                .depth = CLI_FIRST_VALUES,
+                                .place = rollback->source.place};
+    enum cli_exit end = cli_surveys_run_or_rewind(&survey, 1, &rollback->changes.message);
+    if (end == CLI_EXIT_OK)
+        end = cli_folder_read_surveyed(&rollback->source, &survey);
+    arena_close(&survey.arena);
+    return end;
+}
+
 static enum cli_exit find(struct cli_rollback *rollback, struct cli_caller *caller) {
     struct cli_folder now = {rollback->source.command, .place = rollback->source.place};
-    enum cli_exit end = cli_folder_read(&rollback->source, caller, rollback->revision);
+    enum cli_exit end = read_source(rollback, caller);
     if (end == CLI_EXIT_OK)
         end = cli_changes_find(&rollback->changes, caller, rollback->until);
     if (end != CLI_EXIT_OK || rollback->until == 0 || rollback->changes.count == 0)

@@ -34,7 +34,11 @@ function summaryOf({ changes, differing }) {
   return [lead, ...describeDiffering(differing)].join(' ');
 }
 
-const createRow = (change) => createKeyChange(change, actionOf(change), createChanges(change.old ?? '', change.new ?? ''));
+const createDiff = (change) => (change.old === change.new
+  ? element('p', { class: 'dim' }, 'The value stays, and the key becomes permanent again.')
+  : createChanges(change.old ?? '', change.new ?? ''));
+
+const createRow = (change) => createKeyChange(change, actionOf(change), createDiff(change));
 
 // ---- What has happened since a review
 

@@ -9,9 +9,12 @@ import grpc
 
 
 class Relay(grpc.GenericRpcHandler):
-    """Forwards calls to a server. `interfere(send, context)` handles the next call of `method`."""
+    """Forwards calls to a server. `interfere(send, context)` handles the next call of `method`.
 
-    def __init__(self, story, address, method):
+    It drops the metadata of a call, except the entry that `forwards` names."""
+
+    def __init__(self, story, address, method, forwards=None):
+        self.forwards = forwards
         self.channel, self.method, self.interfere = grpc.insecure_channel(address), method, None
         server = grpc.server(ThreadPoolExecutor(2), handlers=[self])
         self.address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
@@ -21,7 +24,8 @@ class Relay(grpc.GenericRpcHandler):
     def service(self, details):
         def forward(request, context):
             def send():
-                return self.channel.unary_unary(details.method)(request)
+                metadata = [entry for entry in details.invocation_metadata if entry[0] == self.forwards]
+                return self.channel.unary_unary(details.method)(request, metadata=metadata)
             try:
                 if not (details.method.endswith(f"/{self.method}") and self.interfere):
                     return send()

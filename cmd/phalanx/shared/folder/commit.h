@@ -13,7 +13,8 @@ struct cli_write {
     int64_t lease;
     bool keeps_lease; /* in place of `lease`; the key must exist */
     bool is_delete;
-    struct bytes old_value; /* only for printing */
+    struct bytes old_value;  /* only for printing */
+    int64_t create_revision; /* of the key as it was read, if cli_changes_find() has read it */
 };
 
 /* The caller sets the first fields, and zeroes the others. */

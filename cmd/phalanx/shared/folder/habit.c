@@ -81,24 +81,11 @@ static bool looks_like_parent(const struct cli_habit *h) {
     bool has_final_slash = key_name_is_folder(bytes_of_text(h->target_name));
     if (h->is_directory)
         return h->deletes && h->target_has_folders && (h->source_has_top_keys || has_final_slash);
-    return h->target_has_folders || has_final_slash;
+    return h->target_has_folders || (h->deletes && has_final_slash);
 }
 
 enum cli_exit cli_habit_judge(const struct cli_habit *h) {
     if (!looks_like_parent(h))
         return CLI_EXIT_OK;
     return cli_habit_refuse(h->source->command, h->source_name, h->target_name);
-}
-
-static enum cli_exit note_pair(void *context, const struct cli_folder_item *item,
-                               const struct kv_item *stored) {
-    cli_habit_note(context, item, stored);
-    return CLI_EXIT_OK;
-}
-
-enum cli_exit cli_habit_check(struct cli_habit *h, struct cli_caller *caller) {
-    struct cli_comparison comparison = {h->source, h->target, .visit = note_pair, .context = h,
-                                        .is_keys_only = true};
-    enum cli_exit end = is_in_doubt(h) ? cli_folder_compare(&comparison, caller) : CLI_EXIT_OK;
-    return end == CLI_EXIT_OK ? cli_habit_judge(h) : end;
 }

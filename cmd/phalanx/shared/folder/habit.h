@@ -1,6 +1,6 @@
 /* `cp a/web b` makes the folder b equal to a/web. With Unix's cp and rsync, it makes b/web. So a
- * command that takes two folders refuses a target that looks like the parent of the one meant. A
- * final slash after the source asks for its content, as in rsync. */
+ * command that writes into a folder refuses a target that looks like the parent of the one meant.
+ * A final slash after the source asks for its content, as in rsync. */
 #ifndef PHALANX_CLI_HABIT_H
 #define PHALANX_CLI_HABIT_H
 
@@ -30,16 +30,13 @@ const char *cli_habit_subfolder(const char *source_name, const char *target_name
 enum cli_exit cli_habit_refuse(const char *command, const char *source_name,
                                const char *target_name);
 
-/* Takes each pair of a comparison of the source with the target, as a cli_pair_visit does. */
+/* Takes each pair of a comparison of the source with the target, as a cli_pair_visit does. Leave
+ * out a key that even -delete would spare: it says nothing about what the target is for. */
 void cli_habit_note(struct cli_habit *habit, const struct cli_folder_item *item,
                     const struct kv_item *stored);
 
 /* After the comparison. Refuses if the target has that subfolder and the source has not, or if the
  * target has only unrelated keys, like the parent of other folders. */
 enum cli_exit cli_habit_judge(const struct cli_habit *habit);
-
-/* Compares and judges, for a command that prints during its own comparison. Also fails as
- * cli_caller_etcd(). */
-enum cli_exit cli_habit_check(struct cli_habit *habit, struct cli_caller *caller);
 
 #endif

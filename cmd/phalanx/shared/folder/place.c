@@ -2,8 +2,9 @@
 
 #include "phalanx/output/output.h"
 
-/* Neighbors such as X-eu/ sort between the key X and the folder X/. */
-#define GLANCE_ENTRIES 100
+/* A page of names may turn out to be a single subfolder, so it is short. */
+constexpr size_t NAMES_PAGE_BYTES = 64 * KIB;
+constexpr int64_t NAMES_PAGE_ITEMS = 1000;
 
 enum cli_exit cli_place_of_name(struct cli_place *place, const char *command, struct bytes name,
                                 bool is_prefix) {
@@ -77,113 +78,203 @@ struct bytes cli_place_name(const struct cli_place *place, struct bytes key) {
     return bytes_of(key.data + place->len, key.len - place->len);
 }
 
+struct bytes cli_place_name_around(const struct cli_place *place) {
+    struct bytes name = cli_place_path(place);
+    while (place->is_prefix && !key_name_is_folder(name))
+        name.len--;
+    return name;
+}
+
 /* ---- What exists ----------------------------------------------------------------------------- */
 
-static enum cli_sight sight_of(struct bytes name, const struct kv_response *page) {
-    bool has_key = page->item_count > 0 && bytes_equal(page->items[0].key, name);
-    bool has_folder =
-        page->folder_count > 0 && key_name_selects(name, page->folders[page->folder_count - 1]);
-    if (page->next.len > 0 || (has_key && has_folder))
-        return CLI_UNCLEAR;
-    if (has_key)
-        return CLI_SEES_ONLY_KEY;
-    return has_folder ? CLI_SEES_ONLY_FOLDER : CLI_SEES_NOTHING;
-}
-
-enum cli_exit cli_place_glance(struct cli_caller *caller, const char *command, struct bytes name,
-                               bool is_stale, enum cli_sight *ret_sight, int64_t *ret_revision) {
-    struct cli_place folder;
+/* A part of a surveyed place. */
+struct part {
+    struct cli_survey *survey;
+    struct cli_place place;
     uint8_t span_end[KEY_BYTES_MAX];
-    CHECK(!key_name_is_folder(name) && cli_place_init(&folder, name, false));
-    const struct kv_request request = {.operation = KV_SCAN,
-                                       .prefix = name,
-                                       .end = cli_place_span(&folder, span_end).end,
-                                       .delimiter = bytes_of_text("/"),
-                                       .is_keys_only = true,
-                                       .limit = GLANCE_ENTRIES,
-                                       .is_stale = is_stale};
-    struct kv_response page = {0};
-    cli_caller_expect(caller, RPC_PERMISSION_DENIED);
-    cli_caller_expect(caller, RPC_UNIMPLEMENTED); /* by etcd, or by its proxy */
-    enum cli_exit end = cli_caller_kv(caller, command, &request, &page);
-    enum rpc_code code = cli_caller_code(caller);
-    if (end != CLI_EXIT_OK && code != RPC_PERMISSION_DENIED && code != RPC_UNIMPLEMENTED)
-        return end;
-    *ret_sight = end == CLI_EXIT_OK ? sight_of(name, &page) : CLI_UNCLEAR;
-    *ret_revision = end == CLI_EXIT_OK ? page.revision : 0;
-    return CLI_EXIT_OK;
+};
+
+/* It borrows the part. */
+static struct kv_range range_of(struct part *part, enum cli_depth depth) {
+    static const int64_t limits[] = {[CLI_FIRST_KEY] = 1,
+                                     [CLI_FIRST_NAMES] = NAMES_PAGE_ITEMS,
+                                     [CLI_FIRST_VALUES] = CLI_FIRST_PAGE_ITEMS};
+    return (struct kv_range){.span = cli_place_span(&part->place, part->span_end),
+                             .revision = part->survey->revision,
+                             .limit = limits[depth],
+                             .is_keys_only = depth != CLI_FIRST_VALUES};
 }
 
-static void note_revision(struct cli_survey *s, int64_t revision) {
-    if (s->revision == 0 && revision > s->current_revision)
-        s->current_revision = revision;
-}
-
-static enum cli_exit probe(const struct cli_place *part, struct cli_survey *s) {
-    uint8_t span_end[KEY_BYTES_MAX];
-    enum cli_presence *presence = part->is_key ? &s->key : &s->folder;
-    const struct kv_request request = {.operation = KV_RANGE,
-                                       .range = {.span = cli_place_span(part, span_end),
-                                                 .revision = s->revision,
-                                                 .limit = 1,
-                                                 .is_keys_only = true}};
-    struct kv_response response;
-    cli_caller_expect(s->caller, RPC_PERMISSION_DENIED);
-    enum cli_exit end = cli_caller_etcd(s->caller, s->command, &request, NULL, true, &response);
-    if (end != CLI_EXIT_OK) {
+/* `page` is nullptr after a refusal. In a transaction, Phalanx gives a negative count instead. */
+static void note_presence(const struct part *part, const struct kv_result *page) {
+    enum cli_presence *presence = part->place.is_key ? &part->survey->key : &part->survey->folder;
+    if (page == nullptr || page->count < 0)
         *presence = CLI_DENIED;
-        return cli_caller_code(s->caller) == RPC_PERMISSION_DENIED ? CLI_EXIT_OK : end;
-    }
-    *presence = response.result.item_count > 0 ? CLI_PRESENT : CLI_ABSENT;
-    note_revision(s, response.revision);
-    return CLI_EXIT_OK;
+    else
+        *presence = page->item_count > 0 ? CLI_PRESENT : CLI_ABSENT;
 }
 
-/* A glance cannot look at the past, or tell a missing part from a denied one. */
-static enum cli_exit probe_both(const struct cli_place *key, const struct cli_place *folder,
-                                struct cli_survey *s) {
-    enum cli_sight sight = CLI_UNCLEAR;
-    enum cli_exit end = CLI_EXIT_OK;
-    int64_t revision = 0;
-    if (s->is_quick && s->revision == 0)
-        end =
-            cli_place_glance(s->caller, s->command, cli_place_path(key), false, &sight, &revision);
+static void append_page(struct cli_survey *s, const struct kv_result *page) {
+    size_t count = s->page.item_count;
+    struct kv_item *items =
+        arena_take_zeroed(&s->arena, count + page->item_count + 1, sizeof *items);
+    CHECK(items != nullptr);
+    for (size_t i = 0; i < count; i++)
+        items[i] = s->page.items[i];
+    for (size_t i = 0; i < page->item_count; i++) {
+        struct kv_item *item = &items[count++];
+        *item = page->items[i];
+        item->key = arena_copy(&s->arena, item->key);
+        item->value = arena_copy(&s->arena, item->value);
+        CHECK(item->key.data != nullptr && item->value.len == page->items[i].value.len);
+    }
+    s->page = (struct kv_result){.items = items, .item_count = count, .has_more = page->has_more};
+    s->has_page = true;
+}
+
+static enum cli_exit ask(const struct cli_survey *s, const struct kv_request *request,
+                         const struct kv_txn *txn, struct kv_response *ret_response) {
+    cli_caller_expect(s->caller, RPC_PERMISSION_DENIED);
+    if (s->expects_compaction)
+        cli_caller_expect(s->caller, RPC_OUT_OF_RANGE);
+    return cli_caller_etcd(s->caller, s->command, request, txn, true, ret_response);
+}
+
+static enum cli_exit read_together(struct part *parts, size_t count, struct arena *memory,
+                                   int64_t *ret_revision) {
+    static const size_t page_bytes[] = {[CLI_FIRST_KEY] = 1,
+                                        [CLI_FIRST_NAMES] = NAMES_PAGE_BYTES,
+                                        [CLI_FIRST_VALUES] = CLI_FIRST_PAGE_BYTES};
+    const struct cli_survey *first = parts->survey;
+    const struct kv_request request = {.operation = KV_TXN,
+                                       .is_stale = first->is_stale,
+                                       .page_bytes = page_bytes[first->depth]};
+    struct kv_response response;
+    struct kv_op *ops = arena_take_zeroed(memory, count, sizeof *ops);
+    CHECK(ops != nullptr);
+    for (size_t i = 0; i < count; i++)
+        ops[i] = (struct kv_op){.kind = KV_OP_RANGE, .range = range_of(&parts[i], first->depth)};
+    cli_caller_expect_too_large(first->caller);
+    enum cli_exit end =
+        ask(first, &request, &(struct kv_txn){.success = ops, .success_count = count}, &response);
     if (end != CLI_EXIT_OK)
         return end;
-    note_revision(s, revision);
-    if (sight == CLI_SEES_ONLY_KEY || sight == CLI_SEES_ONLY_FOLDER) {
-        *(sight == CLI_SEES_ONLY_KEY ? &s->key : &s->folder) = CLI_PRESENT;
-        return CLI_EXIT_OK;
+    if (response.result.result_count != count) {
+        cli_error("%s: the server's response has the wrong number of results", first->command);
+        return CLI_EXIT_ERROR;
     }
-    end = probe(folder, s);
-    bool needs_key = sight == CLI_UNCLEAR || s->folder == CLI_DENIED;
-    return end == CLI_EXIT_OK && needs_key ? probe(key, s) : end;
+    for (size_t i = 0; i < count; i++) {
+        note_presence(&parts[i], &response.result.results[i]);
+        append_page(parts[i].survey, &response.result.results[i]);
+        parts[i].survey->cluster_id = response.cluster_id;
+    }
+    *ret_revision = response.revision;
+    return CLI_EXIT_OK;
 }
 
-enum cli_exit cli_place_narrow(struct cli_place *place, struct cli_survey *s) {
+/* etcd refuses the whole transaction if one part is denied, and any server if it has too many. */
+static enum cli_exit probe_each(struct part *parts, size_t count, int64_t *newest_revision) {
+    const struct cli_survey *first = parts->survey;
+    for (size_t i = 0; i < count; i++) {
+        const struct kv_request request = {.operation = KV_RANGE,
+                                           .is_stale = first->is_stale,
+                                           .range = range_of(&parts[i], CLI_FIRST_KEY)};
+        struct kv_response response;
+        enum cli_exit end = ask(first, &request, nullptr, &response);
+        if (end != CLI_EXIT_OK && cli_caller_code(first->caller) != RPC_PERMISSION_DENIED)
+            return end;
+        note_presence(&parts[i], end == CLI_EXIT_OK ? &response.result : nullptr);
+        if (end == CLI_EXIT_OK && response.revision > *newest_revision)
+            *newest_revision = response.revision;
+    }
+    return CLI_EXIT_OK;
+}
+
+static size_t list_parts(struct cli_survey *surveys, size_t count, struct part *ret_parts) {
+    size_t part_count = 0;
+    for (struct cli_survey *s = surveys; s < surveys + count; s++) {
+        struct cli_place places[CLI_PLACE_PARTS_MAX];
+        size_t place_count = cli_place_parts(&s->place, places);
+        for (size_t i = 0; i < place_count; i++)
+            ret_parts[part_count++] = (struct part){.survey = s, .place = places[i]};
+    }
+    return part_count;
+}
+
+enum cli_exit cli_surveys_run(struct cli_survey *surveys, size_t count) {
+    struct cli_caller *caller = surveys->caller;
+    struct arena memory = {};
+    struct part *parts = arena_take_zeroed(&memory, count * CLI_PLACE_PARTS_MAX, sizeof *parts);
+    CHECK(parts != nullptr && count > 0 && !surveys->has_page);
+    size_t part_count = list_parts(surveys, count, parts);
+    int64_t revision = 0;
+    enum cli_exit end = read_together(parts, part_count, &memory, &revision);
+    if (cli_caller_code(caller) == RPC_PERMISSION_DENIED || cli_caller_was_too_large(caller))
+        end = probe_each(parts, part_count, &revision);
+    for (struct cli_survey *s = surveys; s < surveys + count; s++)
+        s->current_revision = s->revision != 0 ? s->revision : revision;
+    arena_close(&memory);
+    return end;
+}
+
+struct cli_place cli_survey_narrowed(const struct cli_survey *s) {
     struct cli_place parts[CLI_PLACE_PARTS_MAX];
-    s->key = s->folder = CLI_NOT_PROBED;
-    if (s->revision != 0)
-        s->current_revision = s->revision;
-    if (cli_place_parts(place, parts) == 1)
-        return s->is_quick && !s->is_joint && !place->is_key ? CLI_EXIT_OK : probe(place, s);
-    enum cli_exit end = probe_both(&parts[0], &parts[1], s);
-    if (s->key == CLI_PRESENT && s->folder == CLI_PRESENT)
-        return end;
+    if (cli_place_parts(&s->place, parts) == 1 ||
+        (s->key == CLI_PRESENT && s->folder == CLI_PRESENT))
+        return s->place;
     bool is_key = s->key == CLI_PRESENT || (s->key == CLI_ABSENT && s->folder == CLI_DENIED);
-    *place = parts[is_key ? 0 : 1];
+    return parts[is_key ? 0 : 1];
+}
+
+enum cli_exit cli_place_narrow(struct cli_place *place, struct cli_survey *survey) {
+    struct cli_survey s = {.caller = survey->caller,
+                           .command = survey->command,
+                           .revision = survey->revision,
+                           .place = *place};
+    enum cli_exit end = cli_surveys_run(&s, 1);
+    *place = cli_survey_narrowed(&s);
+    survey->key = s.key;
+    survey->folder = s.folder;
+    survey->current_revision = s.current_revision;
+    arena_close(&s.arena);
     return end;
 }
 
 /* ---- Reading --------------------------------------------------------------------------------- */
 
-struct cli_pager *cli_place_pager_init(struct cli_place_pager *memory, struct cli_caller *caller,
-                                       const char *command, const struct cli_place *place,
-                                       int64_t revision) {
+/* False: the survey's page does not have the beginning of this place. A denied part is requested
+ * again, so that the server refuses it. */
+static bool find_first_page(const struct cli_survey *s, const struct cli_place *place,
+                            struct kv_result *ret_page) {
+    bool has_key = s->key != CLI_NOT_PROBED && cli_place_has(place, cli_place_path(&s->place));
+    bool is_only_key = has_key && place->is_key;
+    if (!s->has_page || !cli_place_contains(&s->place, place) ||
+        (has_key && s->key == CLI_DENIED) || (!is_only_key && s->folder == CLI_DENIED))
+        return false;
+    const struct kv_item *first = s->page.items, *end = first + s->page.item_count;
+    while (first < end && !cli_place_has(place, first->key))
+        first++;
+    size_t count = 0;
+    while (first + count < end && cli_place_has(place, first[count].key))
+        count++;
+    *ret_page = (struct kv_result){.items = first,
+                                   .item_count = count,
+                                   .has_more = s->page.has_more && !place->is_key};
+    return count > 0 || is_only_key || !s->page.has_more;
+}
+
+struct cli_pager *cli_place_pager_init(struct cli_place_pager *memory, const struct cli_survey *s,
+                                       const struct cli_place *place) {
+    struct cli_pager *pager = &memory->pager;
+    struct kv_result page;
     size_t count = cli_place_parts(place, memory->parts);
-    const struct kv_span first = cli_place_span(&memory->parts[0], memory->span_end);
-    cli_pager_init(&memory->pager, caller, command, &first, revision);
-    if (count > 1) /* the span of the key has left `span_end` unused */
-        memory->pager.next_span = cli_place_span(&memory->parts[1], memory->span_end);
-    return &memory->pager;
+    const struct kv_span last = cli_place_span(&memory->parts[count - 1], memory->span_end);
+    cli_pager_init(pager, s->caller, s->command, &last, s->current_revision);
+    if (find_first_page(s, place, &page)) {
+        cli_pager_begin_with(pager, &page, s->cluster_id);
+    } else if (count > 1) {
+        pager->next_span = last;
+        pager->request.range.span = (struct kv_span){.key = cli_place_path(&memory->parts[0])};
+    }
+    return pager;
 }

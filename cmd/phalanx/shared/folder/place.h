@@ -2,8 +2,8 @@
  *
  * base/key_name.h has the meaning: X is the key X and the folder X/, and X/ only the folder. Only
  * -prefix selects all keys that begin with X. A command that grants, hides or watches X takes the
- * parts of cli_place_of_name(), as none of them need exist yet. A command that reads X first calls
- * cli_place_narrow(). */
+ * parts of cli_place_of_name(), as none of them need exist yet. A command that reads X begins with
+ * a survey. */
 #ifndef PHALANX_CLI_PLACE_H
 #define PHALANX_CLI_PLACE_H
 
@@ -53,36 +53,48 @@ struct bytes cli_place_key(const struct cli_place *place, struct bytes name, str
 /* The reverse. It borrows the key. */
 struct bytes cli_place_name(const struct cli_place *place, struct bytes key);
 
+/* A name that selects all keys of the place: its path, or the folder in which a prefix lies. */
+struct bytes cli_place_name_around(const struct cli_place *place);
+
 /* ---- What exists ----------------------------------------------------------------------------- */
-
-enum cli_sight { CLI_UNCLEAR, CLI_SEES_NOTHING, CLI_SEES_ONLY_KEY, CLI_SEES_ONLY_FOLDER };
-
-/* Finds in one request which parts of a name have keys that the user may read. Unlike a read of a
- * part, that leaves no refusal in the audit log of a user who may read only the other part.
- * `ret_revision` is current for both. Fails as cli_caller_kv(), but not for a denial. */
-enum cli_exit cli_place_glance(struct cli_caller *caller, const char *command, struct bytes name,
-                               bool is_stale, enum cli_sight *ret_sight, int64_t *ret_revision);
 
 enum cli_presence { CLI_NOT_PROBED, CLI_ABSENT, CLI_PRESENT, CLI_DENIED };
 
-/* The caller sets the first fields, and zeroes the others. */
+/* How much a survey reads of each part. */
+enum cli_depth { CLI_FIRST_KEY, CLI_FIRST_NAMES, CLI_FIRST_VALUES };
+
+/* The first request for a place: it finds which parts have keys, and brings their first page. The
+ * caller sets the first fields, zeroes the others, and closes `arena` at the end. */
 struct cli_survey {
     struct cli_caller *caller;
     const char *command;
     int64_t revision; /* at which to look; 0: the newest */
-    bool is_quick;    /* saves requests: a part stays CLI_NOT_PROBED if the result is clear */
-    bool is_joint;    /* several places will be read at one revision, so each needs a request */
+    enum cli_depth depth;
+    bool is_stale;
+    bool expects_compaction; /* RPC_OUT_OF_RANGE is not printed */
+    struct cli_place place;
 
-    enum cli_presence key, folder; /* of the last place */
-    /* Includes every acknowledged write to all places so far, so read them all at this revision.
-     * That of a single read would not do: under a read rule, a member is current only for the keys
-     * that were read. It equals `revision` unless that is 0, and stays 0 without a request. */
+    enum cli_presence key, folder;
+    /* Includes every acknowledged write to all places that were surveyed together, so read them all
+     * at this revision. That of a single read would not do: under a read rule, a member is current
+     * only for the keys that were read. It equals `revision` unless that is 0. */
     int64_t current_revision;
+    bool has_page;         /* false if the parts had to be probed one by one */
+    struct kv_result page; /* the key, and the first keys of the folder */
+    uint64_t cluster_id;
+    struct arena arena;
 };
 
-/* Drops a part of the place that has no keys, or that the user may not read. If that leaves
- * nothing, the folder stays, unless the user may read only the key. Fails as cli_caller_etcd(), but
- * not for a denial. */
+/* Surveys all places with one transaction, as the first fields of the first survey say; only
+ * `revision` and `place` may differ. Phalanx logs no refusal for a part that the user may not read.
+ * Fails as cli_caller_etcd(), but not for a denial. */
+enum cli_exit cli_surveys_run(struct cli_survey *surveys, size_t count);
+
+/* The place without a part that has no keys, or that the user may not read. If that leaves nothing,
+ * the folder stays, unless the user may read only the key. */
+struct cli_place cli_survey_narrowed(const struct cli_survey *survey);
+
+/* Both steps for one place. It keeps no page, so there is nothing to close. */
 enum cli_exit cli_place_narrow(struct cli_place *place, struct cli_survey *survey);
 
 /* ---- Reading --------------------------------------------------------------------------------- */
@@ -94,9 +106,10 @@ struct cli_place_pager {
     uint8_t span_end[KEY_BYTES_MAX];
 };
 
-/* As cli_pager_init(). For a place that is both, 0 is current only for the key. */
-struct cli_pager *cli_place_pager_init(struct cli_place_pager *memory, struct cli_caller *caller,
-                                       const char *command, const struct cli_place *place,
-                                       int64_t revision);
+/* As cli_pager_init(), for a place inside the surveyed one, at the survey's `current_revision`. It
+ * borrows the survey's page. A place that is not both needs no cli_surveys_run() before. */
+struct cli_pager *cli_place_pager_init(struct cli_place_pager *memory,
+                                       const struct cli_survey *survey,
+                                       const struct cli_place *place);
 
 #endif
