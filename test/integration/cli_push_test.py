@@ -307,13 +307,13 @@ def names_each_other_user_whose_change_it_replaces(story):
     status, out, _ = ci("push", path, "app/prod", "-check")
     expect(status == PRECONDITION and b"\nwould replace what the user bob has changed: app/prod/KILL\n" in out, out)
     expect(bob.json("push", path, "app/prod", "-dry-run")["replaced"] == [{"user": "ci", "key": "app/prod/a"}])
-    expect(ci.ok("push", path, "app/prod", "-delete").decode().splitlines()[3:-1] == [
+    expect(ci.ok("push", path, "app/prod", "-delete", "-overwrite").decode().splitlines()[3:-1] == [
         "replaced what the user bob has changed: app/prod/KILL",
         "replaced what the user root has changed: app/prod/extra"])
     expect(b"user" not in ci.ok("push", write(folder, {"a": b"own"}), "app/prod"))
     bob.ok("delete", "app/prod/b")
     ci.ok("delete", "app/prod/a")
-    expect(ci.json("push", path, "app/prod")["replaced"] == [{"user": "bob", "key": "app/prod/b"}])
+    expect(ci.json("push", path, "app/prod", "-overwrite")["replaced"] == [{"user": "bob", "key": "app/prod/b"}])
     bob.ok("put", "app/staging/a", "new")
     team.root.ok("compact", str(team.root.json("put", "other", "1")["revision"]))
     expect(b"the user ci has changed: app/prod/a\n" in bob.ok("cp", "app/staging", "app/prod"))

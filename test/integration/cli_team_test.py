@@ -1,10 +1,15 @@
 #!/usr/bin/env python3
-"""A colleague breaks production on a secure cluster. The team finds the change, and rolls it back."""
+"""A colleague breaks production on a secure cluster. The team finds the change, and rolls it back.
+
+Nobody's push reverts a colleague's change unasked."""
+
+import tempfile
+from pathlib import Path
 
 from support import expect, main, test
 from support.background import Background
 from support.mirrors import files_in, wait_for_files, write
-from support.shell import ERROR, PRECONDITION
+from support.shell import ERROR, OK, PRECONDITION
 from support.team import Team
 from support.story import wait_until
 
@@ -59,6 +64,121 @@ def an_invited_colleague_undoes_changes_of_a_folder_without_its_slash(story):
         ann.ok("undo", name, "-revisions", deleted, "-yes")
         expect(ann.ok("get", key).strip() == b"8000")
     ann.fails(ERROR, "undo", "shop", says=["PERMISSION_DENIED"])
+
+
+def push(person, story, *flags, **files):
+    """Pushes a new checkout with these files to app/prod. Returns the status, the output and the errors."""
+    folder = Path(tempfile.mkdtemp(dir=story.directory))
+    for name, text in files.items():
+        (folder / name).write_text(text)
+    status, out, err = person("push", f"{folder}/", "app/prod", "-include-private", *flags, *PATIENT)
+    return status, out.decode(), err.decode()
+
+
+def expect_refusal(result, *texts):
+    status, _, err = result
+    expect(status == PRECONDITION and all(text in err for text in (*texts, "-overwrite")), result)
+
+
+def invite_writers(team, *names):
+    return [team.invite(name, "-write", "app") for name in names]
+
+
+@test
+def a_push_does_not_revert_what_another_user_has_changed(story):
+    team = Team(story)
+    ci, bob = invite_writers(team, "ci", "bob")
+    files = {"KILL": "on", "PORT": "80"}
+    for number, (steps, key) in enumerate((
+            (["put app/prod/KILL off"], "KILL"),
+            ([f"put app/prod/KILL {value}" for value in ("off", "half", "off")], "KILL"),
+            (["delete app/prod/KILL"], "KILL"),
+            (["delete app/prod/KILL", "put app/prod/KILL off"], "KILL"),
+            (["put app/prod/MAINTENANCE yes", "put app/prod/MAINTENANCE still"], "MAINTENANCE"))):
+        expect(push(ci, story, "-delete", "-overwrite", **files)[0] == OK)
+        for step in steps:
+            write(bob, step)
+        files["PORT"], before = str(number), bob.ok("export", "app")
+        expect_refusal(push(ci, story, "-delete", **files), f'"app/prod/{key}" would go back', '"bob"')
+        expect(bob.ok("export", "app") == before, steps)
+    preview = push(ci, story, "-delete", "-dry-run", **files)
+    expect_refusal(preview, "MAINTENANCE")
+    expect("delete\tapp/prod/MAINTENANCE\n" in preview[1], preview)
+    expect(push(ci, story, **files)[0] == OK, "without -delete, the new key stays")
+
+    story.say("a .env file and a promotion have the same fault")
+    write(ci, "put app/staging/KILL on")
+    write(bob, "put app/prod/KILL off")
+    expect(ci("cp", "app/staging", "app/prod")[0] == PRECONDITION)
+    expect(ci("push", "-", "app/prod", stdin=b"KILL=on\n")[0] == PRECONDITION)
+    expect(b"replaced what the user bob has changed" in ci.ok("cp", "app/staging", "app/prod", "-overwrite"))
+
+
+@test
+def a_stale_checkout_is_refused_for_each_of_many_keys(story):
+    ann, bob = invite_writers(Team(story), "ann", "bob")
+    old, new = ({f"K{number:02}": value for number in range(12)} for value in ("old", "new"))
+    expect(push(ann, story, **old)[0] == push(bob, story, **new)[0] == OK)
+    for batch in range(3):  # more changes than the first page of the history has
+        write(bob, *(f"put app/prod/busy/{number} {batch}" for number in range(100)))
+    expect_refusal(push(ann, story, **old), "in 12 keys")
+    expect_refusal(push(ann, story, **new | {"K03": "old", "K04": "newer"}), "K03", "in 1 key.")
+
+
+@test
+def colleagues_push_in_turn_and_roll_back(story):
+    team = Team(story)
+    ann, bob = invite_writers(team, "ann", "bob")
+    for person, files in ((ann, {"A": "1", "B": "1", "C": "1"}), (bob, {"A": "2", "B": "2", "C": "1"}),
+                          (ann, {"A": "3", "B": "2", "C": "1"}), (bob, {"A": "4", "B": "2"}),  # without Ann's C
+                          (bob, {"A": "3", "B": "2"}),  # reverts his own commit
+                          (ann, {"A": "5", "C": "new"})):  # without her B, which Bob has changed
+        result = push(person, story, "-delete", **files)
+        expect(result[0] == OK, files, result)
+    good = bob.json("put", "app/other", "1")["revision"]
+    expect(push(ann, story, A="bad")[0] == OK)
+    bob.ok("cp", "app/prod", "app/prod", "-rev", str(good), "-delete")
+    expect_refusal(push(ann, story, A="bad"), "app/prod/A")
+    (carol,) = invite_writers(team, "carol")
+    expect(push(carol, story, A="6")[0] == OK, "the values before an invitation are hidden")
+
+
+@test
+def a_push_asks_where_the_history_cannot_tell(story):
+    team = Team(story)
+    ci, bob = invite_writers(team, "ci", "bob")
+    expect(push(ci, story, PASSWORD="leaked", KILL="on", A="1", B="1")[0] == OK)
+    write(bob, "put app/prod/PASSWORD rotated")
+    team.root.ok("hide", "app/prod/PASSWORD")
+    for guess in "leaked", "other":
+        expect_refusal(push(ci, story, PASSWORD=guess), '"app/prod/PASSWORD" may go back', "hidden")
+    expect(push(ci, story, PASSWORD="rotated", A="2")[0] == OK)
+
+    write(bob, "put app/prod/KILL off")
+    write(bob, "put app/prod/NEW 1")
+    write(bob, "put app/prod/A 3", "put app/prod/B 3")
+    team.root.ok("compact", "now")
+    expect_refusal(push(ci, story, KILL="on"), '"app/prod/KILL" may go back', "compacted")
+    expect_refusal(push(ci, story, "-delete", PASSWORD="rotated", KILL="off", A="3", B="3"), '"app/prod/NEW" would go')
+    expect(push(ci, story, KILL="off", NEW="2", A="4", B="3")[0] == OK, "NEW had no value before, and B is as Bob's A")
+
+
+@test
+def a_rollback_needs_only_the_old_values_that_it_restores(story):
+    team = Team(story)
+    (ann,) = invite_writers(team, "ann")
+    leaked = write(team.root, "put app/PASSWORD leaked", "put app/color blue", "put app/gone 1", "put app key")
+    team.root.ok("put", "app/host", "up", "-ttl", "1h")
+    good = write(team.root, "put app/PASSWORD rotated")
+    write(team.root, "put app/color red", "put app/new 1", "delete app/gone", "delete app/host", "put app-eu/x 1")
+    write(team.root, "put app/color black")
+    team.root.ok("hide", "app/PASSWORD")
+    expect(ann.ok("diff", "app", "-rev", str(good)) == team.root.ok("diff", "app", "-rev", str(good)))
+    out = ann.fails(ERROR, "cp", "app", "app", "-rev", str(leaked), says=['"app/PASSWORD"', "hidden", "root can"])
+    expect(b"leaked" not in out)
+    status, _, err = ann("cp", "app", "app", "-rev", str(good), "-delete")
+    expect(status == OK and b'skipped "app/host"' in err, status, err)
+    expect(ann.ok("export", "app") == b"app\tkey\napp/PASSWORD\trotated\napp/color\tblue\napp/gone\t1\n")
 
 
 @test

@@ -1,5 +1,6 @@
 #include "phalanx/shared/identity.h"
 
+#include "phalanx/client/login.h"
 #include "pki/describe.h"
 #include "pki/pem.h"
 
@@ -31,4 +32,18 @@ enum cli_exit cli_identity_read(struct cli_caller *caller, const char *command,
     if (user.len > 0)
         memcpy(ret_identity->user, user.data, least(user.len, KEY_BYTES_MAX));
     return CLI_EXIT_OK;
+}
+
+bool cli_identity_claimed(const struct cli_flags *flags, char ret_user[static KEY_BYTES_MAX + 1]) {
+    struct cli_login login = cli_login_of(flags);
+    struct node_certificate certificate = {};
+    bool has_token = login.token[0] != '\0';
+    read_certificate(flags->tls_cert, &certificate);
+    if (login.user[0] != '\0')
+        (void)snprintf(ret_user, KEY_BYTES_MAX + 1, "%.*s", (int)strcspn(login.user, ":"),
+                       login.user);
+    else
+        (void)snprintf(ret_user, KEY_BYTES_MAX + 1, "%s", certificate.user);
+    cli_login_close(&login);
+    return !has_token;
 }

@@ -17,4 +17,9 @@ struct cli_identity {
 enum cli_exit cli_identity_read(struct cli_caller *caller, const char *command,
                                 const struct cli_flags *flags, struct cli_identity *ret_identity);
 
+/* The user that the credentials name, without a request; empty: none. False: only a server can
+ * tell, as for a token. */
+[[nodiscard]] bool cli_identity_claimed(const struct cli_flags *flags,
+                                        char ret_user[static KEY_BYTES_MAX + 1]);
+
 #endif

@@ -1,5 +1,5 @@
-/* Finds the other users whose changes a `push` or `cp` replaces. A pipeline that pushes from git
- * would otherwise revert a change made by hand, such as a kill switch, and nobody would notice. */
+/* Finds the other users whose changes a `push` or `cp` replaces, so that it can name them.
+ * reverts.h decides whether it may replace them. */
 #ifndef PHALANX_CLI_PUSH_AUTHORS_H
 #define PHALANX_CLI_PUSH_AUTHORS_H
 
@@ -8,7 +8,7 @@
 
 struct push_replaced {
     struct bytes user;
-    struct bytes key;
+    struct cli_write write;
 };
 
 /* Its memory belongs to the changes. */
@@ -16,6 +16,7 @@ struct push_authors {
     struct push_replaced *replaced; /* sorted by user and key */
     size_t count;
     size_t capacity;
+    char own_user[KEY_BYTES_MAX + 1]; /* known unless `count` is 0 */
 };
 
 /* Call it before the commit, with zeroed `authors`. It finds nobody if the server is etcd. Fails as

@@ -25,8 +25,9 @@ static inline bool push_overwrites(const struct cli_write *write) {
     return !write->is_delete && write->mod_revision != 0;
 }
 
-/* Each step explains its failure on stderr. The first one writes nothing. Under -check, the
- * second one returns CLI_EXIT_PRECONDITION if there is a difference. */
+/* Each step explains its failure on stderr. The first one writes nothing. The second one
+ * returns CLI_EXIT_PRECONDITION if it would revert another user's change, and under -check if there
+ * is a difference. */
 enum cli_exit push_compare(struct push_delivery *delivery, struct cli_caller *caller);
 enum cli_exit push_commit(struct push_delivery *delivery, struct cli_caller *caller);
 enum cli_exit push_wait(struct push_delivery *delivery);
