@@ -155,22 +155,15 @@ void cli_variables_explain(const struct cli_variables *v, const char *outcome,
 
 enum cli_exit cli_variables_find(struct cli_variables *v, struct cli_caller *caller,
                                  struct cli_folder *folders) {
-    struct cli_survey survey = {caller, v->command, v->revision, .is_quick = true,
-                                .is_joint = v->name_count > 1};
-    enum rpc_code expected = v->expects_compaction ? RPC_OUT_OF_RANGE : RPC_OK;
     enum cli_exit end = CLI_EXIT_OK;
     for (size_t i = 0; end == CLI_EXIT_OK && i < v->name_count; i++) {
         folders[i].command = v->command;
         end = cli_place_of_name(&folders[i].place, v->command, bytes_of_text(v->names[i]), false);
-        cli_caller_expect(caller, expected);
-        if (end == CLI_EXIT_OK)
-            end = cli_place_narrow(&folders[i].place, &survey);
     }
-    for (size_t i = 0; end == CLI_EXIT_OK && i < v->name_count; i++) {
-        cli_caller_expect(caller, expected);
-        end = cli_folder_read(&folders[i], caller, survey.current_revision);
-    }
-    return end;
+    if (end != CLI_EXIT_OK)
+        return end;
+    cli_caller_expect(caller, v->expects_compaction ? RPC_OUT_OF_RANGE : RPC_OK);
+    return cli_folders_find(folders, v->name_count, caller, v->revision);
 }
 
 enum cli_exit cli_variables_read(struct cli_variables *v, struct cli_caller *caller) {
