@@ -6,7 +6,6 @@ import threading
 import time
 
 import manual
-from fly_machines import Host
 from fly_stages import Operator, Writer
 from support import expect
 from support.story import wait_until
@@ -30,7 +29,7 @@ def fly_member_down(story):
     operator = Operator(story, "planet")
     app = operator.app
     operator.run("deploy/fly.sh planet")
-    first, second = app.machine_in("ord"), app.machine_in("sin")
+    first, second = app.machine_in("iad"), app.machine_in("sin")
 
     story.say("one host is down")
     lose_host(first)
@@ -75,11 +74,11 @@ def expect_only(operator, written):
 
 def drill(operator):
     """With nothing but the saved file, and so with production's label and URL. Its revision is the highest."""
-    host = Host(operator.app)
+    host = operator.app.new_host()
 
     def attempt(line):
         script = f"set -a\n{operator.key_file.read_text()}\nCLUSTER_KEY=$PHALANX_CLUSTER_KEY\n{line}"
-        return host.docker.attempt("exec", "--interactive", host.container, "bash", "-e", stdin=script)
+        return host.execute(["bash", "-e"], stdin=script)
 
     done = attempt(f"""
         phalanx backup restore $BACKUP_URL -cluster {cluster_id(operator)} -data-dir /tmp/drill -node-id drill

@@ -1,87 +1,42 @@
-"""What Fly.io gives an app: ext4 volumes, machines on an IPv6-only network, DNS and health checks.
+"""What Fly.io gives an app: machines on an IPv6-only network, DNS and health checks.
 
-A machine is a container of the real image. It joins the network namespace of a sleeping container,
-so it keeps its address when it restarts."""
+fly_containers.py runs the machines as containers of the real image, and fly_processes.py as plain processes."""
 
 import http.client
-import itertools
 import json
-import secrets
 import socket
 import threading
 import time
 
-from engine import attempt, run
-from image import IMAGE
-from support.network import BRIDGE, NAME_SERVER, Network
-
-_numbers = itertools.count(0x10)
-COMMAND_DELAY_S = 2  # from the response of the API to the effect
+from engine import run
+from support.network import BRIDGE, Network
 
 
 def seconds(text):
     return int(text[:-1]) * {"s": 1, "m": 60}[text[-1]]
 
 
-class Volume:
-    def __init__(self, story, name, region, size_gb):
-        self.id, self.name, self.region = f"vol_{secrets.token_hex(8)}", name, region
-        self.machine, self.size_gb = None, size_gb
-        self.path = story.directory / self.id
-        self.path.mkdir()
-        image = self.path.with_suffix(".img")
-        run("mkfs.ext4", "-q", image, f"{size_gb}G")
-        run("mount", "-o", "loop", image, self.path)
-        story.at_end(lambda: attempt("umount", "--lazy", self.path))
+class Machine:
+    """A subclass runs the server: it has launch(variables), halt(seconds), execute(words) and restart_count()."""
 
+    command_delay_s = 2  # from the response of the API to the effect
+    check_interval_s = None  # instead of that in fly.toml
 
-class Host:
-    """A sleeping container with an address on the private network."""
-
-    def __init__(self, app):
-        self.app, self.docker = app, app.docker
-        number = next(_numbers)
-        self.id, self.ip, self._cable = secrets.token_hex(7), f"fdaa::{number:x}", f"fly{number}"
-        self.container = f"phalanx-test-{self.id}-host"
-        app.story.at_end(lambda: self.docker.attempt("rm", "--force", "--volumes", self.container))
-        self.docker("run", "--detach", f"--name={self.container}", "--network=none", "--no-healthcheck",
-                    "--sysctl=net.ipv6.conf.all.disable_ipv6=0", "--sysctl=net.ipv6.conf.default.disable_ipv6=0",
-                    f"--volume={app.resolver}:/etc/resolv.conf:ro", IMAGE, "sleep", "infinity")
-        pid = self.docker.inspect(self.container)["State"]["Pid"]
-        run(*f"ip link add {self._cable} mtu 1420 type veth peer eth0 mtu 1420 netns {pid}".split())
-        for step in ("link set eth0 up", f"addr add {self.ip}/64 dev eth0 nodad"):
-            run("nsenter", "--target", pid, "--net", "ip", *step.split())
-        run("ip", "link", "set", self._cable, "up")
-        self.plug(True)
-
-    def plug(self, is_connected):
-        run("ip", "link", "set", self._cable, *(("master", BRIDGE) if is_connected else ("nomaster",)))
-
-
-class Machine(Host):
-    def __init__(self, app, volume, guest):
-        super().__init__(app)
+    def __init__(self, app, host, volume, guest):
+        self.app, self.host, self.id, self.ip = app, host, host.id, host.ip
         self.guest = guest
         self.volume, self.region, volume.machine = volume, volume.region, self
-        self.node = self.data_dir = f"phalanx-test-{self.id}"
         self.state = "stopped"
         self.host_status = "ok"  # or "unreachable" or "unknown"
         self._change = None  # the thread that is changing its state
         self.checks = {}  # by name: whether it passed last
         self.health_failures = []  # of /health, after it had passed
         self._stopped = threading.Event()
-        app.story.servers.append(self)
-        app.story.at_end(self.remove)
-        app.story.at_end(self.settle)
-
-    def log(self, everything=True):
-        del everything
-        return self.docker.logs(self.node)
 
     def begin(self, state, change):
         """Fly.io's API responds before a machine has started or stopped."""
         def run_later():
-            time.sleep(COMMAND_DELAY_S)
+            time.sleep(self.command_delay_s)
             change()
 
         self.state = state
@@ -92,19 +47,18 @@ class Machine(Host):
         if self._change:
             self._change.join()
 
+    def end(self):
+        self.settle()
+        self._stopped.set()
+
     def start(self):
         """With the app's current configuration and secrets."""
         config = self.app.config
         variables = {**config["env"], **self.app.secrets, "FLY_APP_NAME": self.app.name, "FLY_MACHINE_ID": self.id,
                      "FLY_REGION": self.region, "FLY_PRIVATE_IP": self.ip}
-        self.remove()
-        self.plug(True)
-        self.docker("run", "--detach", f"--name={self.node}", f"--network=container:{self.container}",
-                    "--no-healthcheck", f"--restart={config['restart'][0]['policy']}",
-                    f"--memory={self.guest['memory_mb']}m", f"--stop-signal={config['kill_signal']}",
-                    f"--volume={self.volume.path}:{config['mounts'][0]['destination']}",
-                    f"--volume={self.app.resolver}:/etc/resolv.conf:ro",
-                    *(f"--env={name}={value}" for name, value in variables.items()), IMAGE)
+        self._stopped.set()
+        self.host.plug(True)
+        self.launch(variables)
         self.state = "started"
         self.app.update_dns()
         self.checks, self._stopped = dict.fromkeys(config["checks"], False), threading.Event()
@@ -114,22 +68,13 @@ class Machine(Host):
     def stop(self, is_graceful=True):
         """A stopped machine refuses nothing: its address is silent."""
         self._stopped.set()
-        self.docker.attempt("stop", f"--time={self.app.config['kill_timeout'] if is_graceful else 0}", self.node)
-        self.plug(False)
+        self.halt(self.app.config["kill_timeout"] if is_graceful else 0)
+        self.host.plug(False)
         self.state = "stopped"
         self.app.update_dns()
 
     def kill(self):
-        self._stopped.set()
-        self.docker.attempt("kill", self.node)
         self.stop(is_graceful=False)
-
-    def remove(self):
-        self._stopped.set()
-        try:
-            self.docker.expect_no_crash(self.node)
-        finally:
-            self.docker.attempt("rm", "--force", self.node)
 
     def get(self, path, port=8080, timeout=30):
         connection = http.client.HTTPConnection(self.ip, port, timeout=timeout)
@@ -164,7 +109,7 @@ class Machine(Host):
             if failure and results[name] and name == "health" and not stopped.is_set():
                 self.health_failures.append(failure)
             results[name] = not failure
-            stopped.wait(seconds(check["interval"]))
+            stopped.wait(self.check_interval_s or seconds(check["interval"]))
 
     def wait_for_checks(self):
         self.settle()
@@ -175,16 +120,16 @@ class Machine(Host):
 
 
 class App:
-    def __init__(self, story, docker, name):
-        self.story, self.docker = story, docker
+    """A subclass has new_host(), new_volume(name, region, size_gb) and new_machine(volume, guest)."""
+
+    def __init__(self, story, name):
+        self.story = story
         self.reset(name)
         self.outages = []  # restarts that left fewer than three ready voters
         self._dns_lock = threading.Lock()
-        self.resolver = story.directory / "resolv.conf"
-        self.resolver.write_text(f"nameserver {NAME_SERVER}\n")
-        self._network = Network(story)
+        self.network = Network(story)
         run("ip", "link", "set", BRIDGE, "address", "02:00:00:00:00:01")  # or it changes with its ports
-        self._network.start_name_server()
+        self.network.start_name_server()
 
     def reset(self, name):
         """It stands for an app of this name that has yet to be created."""
@@ -195,7 +140,7 @@ class App:
 
     def update_dns(self):
         with self._dns_lock:
-            self._network.tell(f"{self.name}.internal",
+            self.network.tell(f"{self.name}.internal",
                                [one for one in self.machines if one.state in ("started", "stopping")])
 
     def check_quorum_without(self, machine):

@@ -6,23 +6,22 @@ import re
 import threading
 import time
 
+import fly_containers
 import manual
 from engine import attempt
-from fly_machines import App, Host
 from flyctl import Failure, Flyctl
-from image import start_runner
 from support import expect
 from support.story import ROOT, slowness, wait_until
 
 PAUSE_S = int(os.environ.get("PHALANX_PAUSE_S", "60"))
-REGIONS = ["fra", "jnb", "lhr", "ord", "sin"]
+REGIONS = ["fra", "iad", "lhr", "sin", "sjc"]
 STEPS = ("apps create", "secrets import", "storage create", "volumes create", "deploy", "scale count")
 
 
 class Operator:
-    def __init__(self, story, name):
+    def __init__(self, story, name, new_app=fly_containers.App):
         self.story = story
-        self.app = App(story, start_runner(story), name)
+        self.app = new_app(story, name)
         self.flyctl = Flyctl(self.app)
 
     @property
@@ -71,7 +70,7 @@ class Operator:
         expect(sorted(one.region for one in machines) == sorted(regions) and len(self.app.volumes) == len(regions))
         for machine in machines:
             expect(machine.wait_for_checks() and not machine.health_failures, machine.checks, machine.health_failures)
-            expect(self.app.docker.inspect(machine.node)["RestartCount"] == 0, machine.id, "was restarted")
+            expect(machine.restart_count() == 0, machine.id, "was restarted")
         members = json.loads(self.cli(machines[0], "members -o json"))["members"]
         expect(sorted(one["name"] for one in members if one["is_voter"]) == sorted(one.id for one in machines), members)
         value = str(self.story.random.random())
@@ -87,14 +86,13 @@ class Writer(threading.Thread):
 
     def __init__(self, app, key=None):
         super().__init__(daemon=True)
-        self.host, self.key = Host(app), key
+        self.host, self.key = app.new_host(), key
         self.count, self.failures = 0, []
         self._stopped = threading.Event()
 
     def cli(self, *words):
-        flags = [f"--env=PHALANX_CLUSTER_KEY={self.key}"] if self.key else []
-        return self.host.docker.attempt("exec", *flags, self.host.container, "phalanx", *words,
-                                        f"-addr={self.host.app.name}.internal:9000")
+        variables = {"PHALANX_CLUSTER_KEY": self.key} if self.key else {}
+        return self.host.execute(["phalanx", *words, f"-addr={self.host.app.name}.internal:9000"], **variables)
 
     def run(self):
         while not self._stopped.wait(0.3):
@@ -120,20 +118,20 @@ class Writer(threading.Thread):
 
 def replace_machine(operator):
     app = operator.app
-    old = app.machine_in("jnb")
-    *steps, replace = manual.commands("Replace a machine", APP=app.name, OLD=old.id, VOLUME=old.volume.id)
+    old = app.machine_in("sjc")
+    *steps, replace = manual.commands("Replace a machine", OLD=old.id, VOLUME=old.volume.id, REGION="sjc")
     for step in steps:
         operator.eventually(step, step)
-    operator.eventually(replace.replace("NEW", app.machine_in("jnb").id), "that the new machine is in sync")
+    operator.eventually(replace.replace("NEW", app.machine_in("sjc").id), "that the new machine is in sync")
 
 
 def move_machine(operator):
     app = operator.app
     old = app.machine_in("fra")
-    clone, *steps = manual.commands("Move a machine", OLD=old.id, VOLUME=old.volume.id)
+    clone, *steps = manual.commands("Move a machine by hand", OLD=old.id, VOLUME=old.volume.id)
     operator.run(clone)
     for step in steps:
-        operator.eventually(step.replace("NEW", app.machine_in("ams").id), step)
+        operator.eventually(step.replace("NEW", app.machine_in("nrt").id), step)
 
 
 def fly(story):
@@ -212,16 +210,19 @@ def fly_by_hand(story):
     expect(Writer(app).cli("get", "hello").returncode not in (0, 3), "a client without the key was served")
     story.say("move")
     move_machine(operator)
-    operator.expect_healthy(["ams", *REGIONS[1:]])
+    operator.expect_healthy(["nrt", *REGIONS[1:]])
 
 
 def fly_one_region(story):
-    """A bare `fly scale count 5` works, but the cluster and the script report what it risks."""
+    """A bare `fly scale count 5` works, but the cluster and the script report what it risks, and the advice helps."""
     operator = Operator(story, "phalanx")
-    operator.run("fly launch --copy-config --name phalanx --region ord; fly deploy; fly scale count 5 --yes")
+    operator.run("fly launch --copy-config --name phalanx --region iad; fly deploy; fly scale count 5 --yes")
     operator.eventually("fly ssh console -C 'phalanx health'", "a cluster")
-    operator.expect_healthy(["ord"] * 5)
+    operator.expect_healthy(["iad"] * 5)
     operator.eventually("fly ssh console -C 'phalanx status -all' 2>&1 | grep -i 'region.*quorum\\|quorum.*region'",
                         "the finding")
     done = operator.attempt("deploy/fly.sh phalanx")
-    expect(done.returncode == 1 and "losing the region ord" in done.stderr, done)
+    expect(done.returncode == 1 and "losing the region iad" in done.stderr, done)
+    with Writer(operator.app):
+        operator.run(re.search(r"(?m)^  (deploy/fly.sh .*)", done.stderr)[1] + " --yes")
+    operator.expect_healthy()

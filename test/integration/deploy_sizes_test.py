@@ -26,17 +26,17 @@ def a_grown_app_keeps_its_sizes_and_regions(story):
     fly.expect_sizes(GROWN, 10)
 
     story.say("a lost machine is replaced in another region")
-    lost = next(machine for machine in fly.app.machines if machine.region == "jnb")
+    lost = next(machine for machine in fly.app.machines if machine.region == "sjc")
     fly.app.machines.remove(lost)
     fly.app.volumes.remove(lost.volume)
-    fly.script("--regions", "ord,ams,lhr,sin,fra")
+    fly.script("--regions", "iad,nrt,lhr,sin,fra")
     fly.expect_sizes(GROWN, 10)
 
     story.say("the app is restored")
     fly.lose_app("new")
     fly.script("--restore", fly.saved_file)
     fly.expect_sizes(GROWN, 10)
-    expect("ams" in [machine.region for machine in fly.app.machines])
+    expect("nrt" in [machine.region for machine in fly.app.machines])
 
     story.say("fly.toml has a smaller size")
     for section in ("memory = '1gb'\ncpu_kind = 'performance'\ncpus = 1", 'size = "shared-cpu-2x"\nmemory = "4GB"'):

@@ -40,7 +40,7 @@ def fly_toml_says_what_matters(story):
     known = {"app", "primary_region", "kill_signal", "kill_timeout", "build", "deploy", "env",
              "mounts", "restart", "checks", "metrics"}
     expect(set(fly) == known, set(fly) ^ known)
-    expect((fly["app"], fly["primary_region"]) == ("phalanx", "ord"))
+    expect((fly["app"], fly["primary_region"]) == ("phalanx", "iad"))
     expect((fly["kill_signal"], fly["kill_timeout"]) == ("SIGTERM", 30), "fly's own are too short")
     deploy = fly["deploy"]
     expect((deploy["strategy"], deploy["max_unavailable"]) == ("rolling", 1),
@@ -91,6 +91,7 @@ def fly_sh_rejects_bad_arguments_before_it_calls_fly(story):
     for words, status, cause in (("", 2, "--backup BUCKET"), ("My_App", 2, "lowercase"), ("a b", 2, "two app names"),
                                  ("a --backup", 2, "needs a value"), ("a --org --backup b", 2, "needs a value"),
                                  ("a --backup=", 2, "needs a value"), ("a --backup=s3://b", 2, "not a URL"),
+                                 ("a --yes=no", 2, "takes no value"),
                                  ("a --bakup b", 2, "unknown option"), ("a --regions ord,ord,fra,lhr,sin", 2, "different"),
                                  ("--regions=ams,ord,fra,lhr,sin a", 1, "run the same command again")):
         done = subprocess.run([ROOT / "deploy/fly.sh", *words.split()], capture_output=True, text=True, timeout=120,

@@ -101,6 +101,10 @@ class Machine(Server):
         return ["nsenter", "--target", str(self._host.pid), "--net", "--uts", "--mount",
                 "--root", "--wd"]  # or it would leave a chroot
 
+    def plug(self, is_connected):
+        """An unplugged host refuses nothing: its address is silent."""
+        _ip("link", "set", self._cable, *(("master", BRIDGE) if is_connected else ("nomaster",)))
+
     def move_to(self, ip):
         """The same machine, with another address."""
         self.ip = ip
