@@ -24,6 +24,8 @@
 # The servers' settings may be given in the environment, and those of one region
 # in MESH_DIR/REGION.env, NAME=value a line. Needs root.
 #
+# MESH_VOTERS="iad sjc lhr sin fra" emulates the regions of deploy/fly.sh, which has Ashburn
+# and San Jose. Fly.io no longer offers Johannesburg and Chicago, but they are farther apart.
 # MESH_SPARE=1 adds Amsterdam. `start ams` starts its node, which joins as a learner.
 #
 # TCP uses CUBIC, whatever the host's default is. MESH_TCP=bbr changes that, and
@@ -35,10 +37,10 @@ mesh=${MESH:-phalanx}
 directory=$(realpath -m "${MESH_DIR:-./data-mesh}")
 bin=${PHALANX_BIN:-$root/build/bin}
 app=phalanx
-voters=(jnb lhr ord sin fra)
-regions=("${voters[@]}")
+read -ra voters <<<"${MESH_VOTERS:-jnb lhr ord sin fra}"
+regions=("${voters[@]}" ${MESH_SPARE:+ams})
 declare -A address=([jnb]=fdaa::11 [lhr]=fdaa::12 [ord]=fdaa::13 [sin]=fdaa::14 [fra]=fdaa::15
-    [ops]=fdaa::3)
+    [ams]=fdaa::16 [iad]=fdaa::17 [sjc]=fdaa::18 [ops]=fdaa::3)
 
 # Round trips in milliseconds, as measured between such places on a usual day.
 round_trips="jnb lhr 160
@@ -50,12 +52,11 @@ lhr sin 170
 lhr fra 14
 ord sin 215
 ord fra 100
-sin fra 160"
-if [ -n "${MESH_SPARE:-}" ]; then
-    regions+=(ams)
-    address[ams]=fdaa::16
-    round_trips+=$'\n'$(printf 'ams %s %s\n' jnb 165 lhr 8 ord 95 sin 165 fra 8)
-fi
+sin fra 160
+$(printf 'ams %s %s\n' jnb 165 lhr 8 ord 95 sin 165 fra 8)
+$(printf 'iad %s %s\n' jnb 220 lhr 79 ord 20 sin 237 fra 95 ams 87)
+$(printf 'sjc %s %s\n' jnb 273 lhr 140 ord 49 sin 172 fra 149 ams 152 iad 73)"
+round_trips=$(awk -v used="${regions[*]}" 'index(used, $1) && index(used, $2)' <<<"$round_trips")
 quality="2 0.05 0.05" # jitter in milliseconds, loss and reordering in per cent
 
 # Like Fly's private network.
@@ -75,7 +76,7 @@ namespace() {
 }
 
 is_place() {
-    [ -n "${address[${1:-none}]:-}" ]
+    [[ -n ${address[${1:-none}]:-} && " ${regions[*]} ops " == *" $1 "* ]]
 }
 
 in_place() { # place command...
@@ -323,6 +324,9 @@ end_all() { # namespace
     done
 }
 
+for region in "${voters[@]}"; do
+    is_place "$region" || fail "MESH_VOTERS: no round trips are known for $region"
+done
 [ "$(id -u)" -eq 0 ] || fail "needs root, for network namespaces"
 [ -x "$bin/phalanx-mesh" ] || fail "there is no $bin/phalanx-mesh; run 'make build' first"
 for program in ip dnsmasq; do

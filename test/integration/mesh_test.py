@@ -16,7 +16,7 @@ import urllib.request
 from support import NotApplicable, expect, main, test
 from support.client import insist
 from support.history import Clients, History
-from support.mesh import ADDRESSES, ROUND_TRIPS, Mesh, machine, quorum_trip, region_of
+from support.mesh import ADDRESSES, FLY_ADDRESSES, ROUND_TRIPS, Mesh, machine, quorum_trip, region_of
 from support.story import CLI, ROOT, is_soon, long_test, slowness, wait_until
 
 # An election timeout is 4 to 8 s, and the first vote may be split. Then votes and the first commit
@@ -269,6 +269,18 @@ def a_leader_that_follows_beats_one_that_stays(story):
     story.say(f"a write takes {follows:.0f} ms with a leader that follows; with one that "
               f"stays {stays:.0f} ms:", ", ".join(f"{ms:.0f} in {place}" for place, ms in staying.items()))
     expect(follows < stays, follows, stays)
+
+
+@long_test
+def the_leader_leaves_the_edge_of_flys_regions(story):
+    """An idle cluster is best led from London. Ashburn and Frankfurt are within 15 % of that."""
+    mesh = Mesh(story, addresses=FLY_ADDRESSES, LEADER_MOVE_S=3)
+    mesh.wait_until_all_follow()
+    for edge in ("sin", "sjc"):
+        mesh.pin(edge)
+        expect(story.cli("leader", "auto", "-addr", mesh.leader().address).status == 0)
+        wait_until(lambda: region_of(mesh.leader()) in ("lhr", "iad", "fra"), 120, f"that the leader leaves {edge}")
+    story.say(story.cli("leader", "-addr", mesh.leader().address).out)
 
 
 # Who asks London for an answer waits for so long at least.

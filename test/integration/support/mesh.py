@@ -16,6 +16,7 @@ SCRIPT = str(ROOT / "scripts/mesh.sh")
 
 ADDRESSES = {"jnb": "fdaa::11", "lhr": "fdaa::12", "ord": "fdaa::13", "sin": "fdaa::14",
              "fra": "fdaa::15"}
+FLY_ADDRESSES = {"iad": "fdaa::17", "sjc": "fdaa::18", **{region: ADDRESSES[region] for region in ("lhr", "sin", "fra")}}
 SPARE, SPARE_ADDRESS = "ams", "fdaa::16"
 
 # Round trips in milliseconds, as the script has them.
@@ -70,16 +71,17 @@ class Mesh(Group):
     """Made anew, and gone with the story. Settings as in the servers' environment; `regional` has
     further ones by region. With `has_spare`, there is a sixth region, which has no node until add_spare()."""
 
-    def __init__(self, story, regional=None, has_spare=False, **settings):
+    def __init__(self, story, regional=None, has_spare=False, addresses=ADDRESSES, **settings):
         _require()
         super().__init__({machine(region): RemoteNode(machine(region), f"[{address}]:9000")
-                          for region, address in ADDRESSES.items()})
+                          for region, address in addresses.items()})
         self.story = story
         self.quality = QUALITY
         self.name = f"m{os.getpid()}"
         self.directory = story.directory / "mesh"
         self.environment = {**os.environ, "MESH": self.name, "MESH_DIR": str(self.directory),
                             "PHALANX_BIN": os.path.dirname(SERVER), "MESH_SPARE": "1" if has_spare else "",
+                            "MESH_VOTERS": " ".join(addresses),
                             **{name: str(value) for name, value in settings.items()}}
         self.directory.mkdir(exist_ok=True)
         for region, own in (regional or {}).items():
