@@ -20,7 +20,7 @@ class Machine:
     """A subclass runs the server: it has launch(variables), halt(seconds), execute(words) and restart_count()."""
 
     command_delay_s = 2  # from the response of the API to the effect
-    check_interval_s = None  # instead of that in fly.toml
+    retry_interval_s = None  # after a failed check, instead of the interval in fly.toml
 
     def __init__(self, app, host, volume, guest):
         self.app, self.host, self.id, self.ip = app, host, host.id, host.ip
@@ -109,7 +109,7 @@ class Machine:
             if failure and results[name] and name == "health" and not stopped.is_set():
                 self.health_failures.append(failure)
             results[name] = not failure
-            stopped.wait(self.check_interval_s or seconds(check["interval"]))
+            stopped.wait((failure and self.retry_interval_s) or seconds(check["interval"]))
 
     def wait_for_checks(self):
         self.settle()

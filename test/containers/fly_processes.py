@@ -30,7 +30,7 @@ class Host:
 
 
 class Machine(fly_machines.Machine):
-    command_delay_s = check_interval_s = 0.3
+    command_delay_s = retry_interval_s = 0.3
 
     def __init__(self, app, volume, guest):
         super().__init__(app, Host(app), volume, guest)

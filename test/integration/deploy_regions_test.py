@@ -47,7 +47,7 @@ def advised_move(said):
 def expect_moved(fly, moves=2, regions=NEW_REGIONS):
     fly.expect_regions(regions)
     expect(fly.destroyed_roles == ["removed"] * moves, fly.destroyed_roles)
-    expect(not fly.saved_file.with_suffix(".move").exists())
+    expect(not list(fly.saved_file.parent.glob("*.move")))
 
 
 def run_until_update(fly, flags=MOVE):
