@@ -103,6 +103,8 @@ def a_backup_from_the_old_regions_is_restored_in_open_ones(story):
     operator.app.reset("moon")
     upgrade_at_the_next_deploy(operator)
     expect("no new machines in ord,jnb" in operator.run(f"deploy/fly.sh moon --restore {saved_file}"))
+    for machine in operator.app.machines:
+        machine.health_failures.clear()  # the node that restores the backup restarts itself
     expect_only(operator, written)
 
 
