@@ -12,7 +12,7 @@ set(area_cli "^(cli|access|doctor|inspect|load|recipes)$|^cli_|undo|import|expor
 # src/raft, src/replica, src/peers, src/members, src/gossip, src/bootstrap, src/lifecycle
 set(area_cluster "^(any_node|bootstrap|catch_up|chaos|cli_cluster|cli_quorum|copies|detour|discovery|dns|failover|harmless_faults|identity|laptop|long_names|mesh|ok_to_stop|partition|pause|restart|rolling|shutdown|soak|strangers|wiped)$|member")
 # deploy, scripts, docs, cmd/server/settings
-set(area_deploy "^(deploy|deploy_sizes|docs|etcd_flags|flakes|lint_selection|listeners|package|release|run|settings|statefulset|verify)$|chart|helm")
+set(area_deploy "^(deploy|deploy_.*|docs|etcd_flags|flakes|lint_selection|listeners|package|release|run|settings|statefulset|verify)$|chart|helm")
 # src/rpc/etcd, src/etcd_data, cmd/server/settings/etcd
 set(area_etcd "etcd|gateway|member_lifecycle|convert")
 # src/admission
