@@ -18,8 +18,15 @@ struct watcher *watch__watcher_find(struct watch_stream *stream, int64_t id) {
 }
 
 bool watch__gets_previous(const struct watcher *watcher, int64_t revision) {
-    return watcher->interest->wants_previous &&
-           !(watcher->is_start_hidden && revision == watcher->start);
+    return watcher->interest->wants_previous && revision > watcher->hidden_until;
+}
+
+bool watch__cut_off_if_hidden(struct watcher *watcher, int64_t revision) {
+    if (revision > watcher->hidden_until || watcher->start == watcher->hidden_until)
+        return false;
+    watcher->is_cut_off = true;
+    watch__watcher_fall_back(watcher, revision);
+    return true;
 }
 
 /* ---- Places ---------------------------------------------------------------------------------- */
@@ -107,8 +114,8 @@ void watch__watcher_new(struct watch_stream *stream, const struct watch_wish *wi
         .id = id,
         .next = next,
         .start = wish->from,
+        .hidden_until = wish->from > 0 ? wish->hidden_until : 0,
         .span_bytes = (uint32_t)(wish->span.key.len + wish->span.end.len),
-        .is_start_hidden = wish->from > 0 && wish->from == wish->hidden_until,
         .wants_fragments = wish->wants_fragments,
         .wants_progress = wish->wants_progress,
         .is_idle = true,

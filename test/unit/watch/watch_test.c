@@ -257,6 +257,40 @@ static void ends_a_watcher_whose_past_was_compacted(void **state) {
     expect(&client, " =-1@6");
 }
 
+static void watch_hidden(const char *key, int64_t from, int64_t hidden_until) {
+    struct watch_wish wish = wish_of(key, "", from);
+    wish.hidden_until = hidden_until;
+    watch_stream_create(client.stream, &wish);
+    fixture_settle(f);
+}
+
+static void a_hiding_ends_only_a_watcher_that_has_missed_an_event(void **state) {
+    (void)state;
+    fixture_put(f, "early");
+    fixture_put(f, "quiet");
+    fixture_put(f, "other");
+    fixture_put(f, "last");
+    watch_hidden("early", 2, 5);
+    watch_hidden("last", 4, 5);
+    watch_hidden("last", 5, 5);
+    watch_hidden("quiet", 4, 5);
+    expect(&client, " +0@5 x0@5 +1@5 x1@5 +2@5 2:+last +3@5");
+    fixture_put(f, "quiet");
+    fixture_put(f, "early");
+    expect(&client, " 3:+quiet");
+}
+
+static void a_blocked_client_gets_no_hidden_event(void **state) {
+    (void)state;
+    fixture_put(f, "a");
+    fixture_put(f, "a");
+    client.room = 1;
+    watch_hidden("a", 2, 3);
+    client.room = SIZE_MAX;
+    watch_stream_unblock(client.stream);
+    expect(&client, " +0@3 x0@3");
+}
+
 static void reports_the_memory_of_watchers_that_are_gone(void **state) {
     (void)state;
     for (int i = 0; i < 5; i++)
@@ -522,6 +556,8 @@ int main(void) {
         WATCH_TEST(reads_previous_items_only_where_a_lagging_watcher_has_events),
         WATCH_TEST(never_divides_a_revision),
         WATCH_TEST(ends_a_watcher_whose_past_was_compacted),
+        WATCH_TEST(a_hiding_ends_only_a_watcher_that_has_missed_an_event),
+        WATCH_TEST(a_blocked_client_gets_no_hidden_event),
         WATCH_TEST(the_id_of_an_ended_watcher_is_free_once_it_is_cancelled),
         WATCH_TEST(reports_the_memory_of_watchers_that_are_gone),
         WATCH_TEST(refuses_a_watcher_without_memory_in_its_turn),
