@@ -2,6 +2,7 @@
  * over, and changes to users and roles are reported. They come from a replay that omits the keys,
  * as the log also holds the commands that were refused, and may have gaps. */
 #include "backup/replay.h"
+#include "base/arena.h"
 #include "base/plant.h"
 #include "node/restore_settings.h"
 #include "node/revocations.h"
@@ -24,8 +25,8 @@ struct backup_decisions {
     uint8_t protections; /* PROTECTIONS_SETTING */
     struct account *accounts;
     size_t account_count;
-    size_t revocations_len;
-    uint8_t revocations[REVOCATIONS_BYTES_MAX];
+    struct bytes revocations[REVOCATION_LISTS];
+    struct arena memory; /* for those lists */
 };
 
 static struct account account_of(const char *kind, struct bytes name, uint64_t hash) {
@@ -55,9 +56,12 @@ static void add_account(void *context, const char *kind, struct bytes name, uint
 static enum status take_state(struct backup_decisions *d, struct kv_machine *m) {
     const struct kv_auth_status *auth;
     struct bytes list, protections = {0};
-    enum status status = read_setting(m, REVOCATIONS_SETTING, &list);
-    d->revocations_len = least(list.len, sizeof d->revocations);
-    memcpy(d->revocations, list.data, d->revocations_len);
+    enum status status = STATUS_OK;
+    for (size_t i = 0; status == STATUS_OK && i < REVOCATION_LISTS; i++) {
+        status = kv_machine_revocations(m, i, &list);
+        d->revocations[i] = arena_copy(&d->memory, list);
+        CHECK(d->revocations[i].data != nullptr || list.len == 0);
+    }
     if (status == STATUS_OK)
         status = read_setting(m, PROTECTIONS_SETTING, &protections);
     d->protections = protections.len > 0 ? *protections.data : 0;
@@ -130,6 +134,7 @@ void backup_decisions_free(struct backup_decisions *decisions) {
     for (struct backup_decisions *next; decisions; decisions = next) {
         next = decisions->next;
         free(decisions->accounts);
+        arena_close(&decisions->memory);
         free(decisions);
     }
 }
@@ -175,18 +180,17 @@ static enum status report_accounts(struct backup_decisions *d, struct kv_machine
     return status;
 }
 
-static enum status carry_revocations(const struct backup_decisions *d,
+static enum status carry_revocations(const struct backup_decisions *d, struct bytes list,
                                      struct store_restore *restore) {
-    struct wire_reader r = wire_reader_of(bytes_of(d->revocations, d->revocations_len));
+    struct wire_reader r = wire_reader_of(list);
     enum status status = STATUS_OK;
     while (status == STATUS_OK && r.len > 0 && !r.has_failed) {
-        struct bytes known, encoded = bytes_of(r.data, r.len);
-        const struct account owner = account_of("a certificate of", revocation_get(&r).user, 0);
-        encoded.len -= r.len;
-        status = read_setting(store_restore_machine(restore), REVOCATIONS_SETTING, &known);
-        if (status != STATUS_OK || memmem(known.data, known.len, encoded.data, encoded.len))
+        const struct revocation revocation = revocation_get(&r);
+        const struct account owner = account_of("a certificate of", revocation.user, 0);
+        enum status added = kv_load_revocation(store_restore_machine(restore), &revocation);
+        if (added == STATUS_EXISTS)
             continue;
-        status = kv_load_setting(store_restore_machine(restore), REVOCATIONS_SETTING, encoded);
+        status = added;
         bool is_full = status == STATUS_PRECONDITION;
         report(d, owner.label, "revoked",
                is_full ? "is valid again, because the revocation list is full" : "stays revoked");
@@ -202,7 +206,8 @@ enum status backup_decisions_apply(struct backup_archive *archive,
     enum status status = STATUS_OK;
     for (struct backup_decisions *d = decisions; d && status == STATUS_OK; d = d->next) {
         d->archive = archive;
-        status = carry_revocations(d, restore);
+        for (size_t i = 0; status == STATUS_OK && i < REVOCATION_LISTS; i++)
+            status = carry_revocations(d, d->revocations[i], restore);
         if (status == STATUS_OK && d->protections != 0)
             status = kv_load_setting(store_restore_machine(restore), PROTECTIONS_SETTING,
                                      bytes_of(&d->protections, 1));

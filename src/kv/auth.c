@@ -510,6 +510,7 @@ void kv__auth_read(struct kv_machine *m, const struct kv_auth_request *read,
     case KV_AUTH_USERS:
     case KV_AUTH_ROLES: status = read_names(m, read->read, &response->auth); break;
     case KV_AUTH_HIDINGS: status = kv__hidden_list(m, &response->auth); break;
+    case KV_AUTH_INVITATION: status = kv__hidden_invitation(m, read->user, &response->auth); break;
     case KV_AUTH_LOGIN:
         status = m->auth.is_enabled ? read_user(m, read->user, response)
                                     : refuse(response, KV_PROBLEM_AUTH_DISABLED);

@@ -52,6 +52,11 @@ enum status kv_load_each_account(struct kv_machine *m, kv_account_visit *visit, 
 /* kv_load_run() for a KV_SETTING. Also returns the status with which the machine refuses it. */
 enum status kv_load_setting(struct kv_machine *m, const char *name, struct bytes value);
 
+/* Adds a revocation (node/revocations.h). STATUS_EXISTS: the state has it already.
+ * STATUS_PRECONDITION: its list is full. */
+struct revocation;
+enum status kv_load_revocation(struct kv_machine *m, const struct revocation *revocation);
+
 /* Run a write that kv_request_check() accepts, without advancing the applied index or the logged
  * time. */
 enum status kv_load_run(struct kv_machine *m, const struct kv_request *request,

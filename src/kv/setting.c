@@ -76,27 +76,66 @@ static enum status raise_revision(struct kv_machine *m, struct revision_floor fl
     return STATUS_OK;
 }
 
-static enum status add_revocation(struct kv_machine *m, struct bytes change, raft_index index,
-                                  struct kv_response *response) {
-    const struct bytes name = bytes_of_text(REVOCATIONS_SETTING);
-    struct kv_setting old = {0};
-    enum status status = kv_machine_setting(m, name, &old);
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
+enum status kv_machine_revocations(struct kv_machine *m, size_t number, struct bytes *ret_list) {
+    uint8_t name[REVOCATIONS_NAME_BYTES];
+    struct kv_setting setting = {0};
+    enum status status = kv_machine_setting(m, revocations_name(number, name), &setting);
+    *ret_list = setting.value;
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+/* Writes the list with the revocation of `change` to `memory`. STATUS_PRECONDITION: it is full. */
+static enum status extend_list(struct kv_machine *m, size_t number, struct bytes change,
+                               uint64_t now_ms, struct arena *memory, struct bytes *ret_list) {
+    struct bytes old;
+    enum status status = kv_machine_revocations(m, number, &old);
+    if (status != STATUS_OK)
         return status;
-    size_t capacity = least(old.value.len + change.len, REVOCATIONS_BYTES_MAX);
-    uint8_t *list = arena_take(&m->scratch, capacity);
-    if (list == NULL)
+    size_t capacity = least(old.len + change.len,
+                            number == 0 ? REVOCATIONS_FIRST_BYTES_MAX : REVOCATIONS_PAGE_BYTES_MAX);
+    uint8_t *list = arena_take(memory, capacity);
+    if (list == nullptr)
         return STATUS_NO_MEMORY;
     struct wire_reader r = wire_reader_of(change);
     struct wire_writer w = wire_writer_of(list, capacity);
-    revocations_add(old.value, revocation_get(&r), &w);
-    if (!w.has_failed)
-        return put(m, name, bytes_of(list, w.len), index);
-    *response = (struct kv_response){
-        .status = STATUS_PRECONDITION,
-        .is_not_applied = true,
-        .detail = "the list of revoked certificates is full, and nothing frees it: only a rotation "
-                  "of the cluster key or the CA locks out this certificate"};
+    if (number == 0)
+        revocations_add(old, revocation_get(&r), &w);
+    else
+        revocations_add_to_page(old, revocation_get(&r), now_ms, &w);
+    *ret_list = bytes_of(list, w.len);
+    return w.has_failed ? STATUS_PRECONDITION : STATUS_OK;
+}
+
+enum status kv_machine_place_revocation(struct kv_machine *m, uint64_t now_ms, struct arena *memory,
+                                        struct kv_request *request) {
+    struct wire_reader r = wire_reader_of(request->value);
+    const struct revocation added = revocation_get(&r);
+    struct bytes list;
+    CHECK(bytes_equal(request->key, bytes_of_text(REVOCATIONS_SETTING)));
+    enum status status = extend_list(m, 0, request->value, now_ms, memory, &list);
+    if (status != STATUS_PRECONDITION)
+        return status;
+    size_t number = revocations_page_of(added.user, added.serial);
+    uint8_t *name = arena_take(memory, REVOCATIONS_NAME_BYTES);
+    status =
+        name ? extend_list(m, number, request->value, now_ms, memory, &list) : STATUS_NO_MEMORY;
+    if (status == STATUS_OK) {
+        request->key = revocations_name(number, name);
+        request->value = list;
+    }
+    return status;
+}
+
+static enum status add_revocation(struct kv_machine *m, struct bytes change, raft_index index,
+                                  struct kv_response *response) {
+    struct bytes list;
+    enum status status = extend_list(m, 0, change, 0, &m->scratch, &list);
+    if (status != STATUS_PRECONDITION)
+        return status == STATUS_OK ? put(m, bytes_of_text(REVOCATIONS_SETTING), list, index)
+                                   : status;
+    *response = (struct kv_response){.status = STATUS_PRECONDITION,
+                                     .is_not_applied = true,
+                                     .detail = REVOCATIONS_FULL_TEXT};
     return STATUS_OK;
 }
 

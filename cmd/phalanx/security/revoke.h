@@ -8,4 +8,9 @@
 enum cli_exit cli_revoke(struct cli_caller *caller, const char *command,
                          struct revocation revocation);
 
+/* Reads all revocations, including every acknowledged one. The list is valid until the next call of
+ * this file. Returns likewise. */
+enum cli_exit cli_revocations_read(struct cli_caller *caller, const char *command,
+                                   struct wire_reader *ret_list);
+
 #endif

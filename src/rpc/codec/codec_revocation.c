@@ -9,7 +9,10 @@ static void fill(phalanx_v1_RevokeCertificateRequest *message,
                  const struct revocation *revocation) {
     RPC__SET(RevokeCertificateRequest, user, rpc__view_of(revocation->user));
     RPC__SET(RevokeCertificateRequest, serial, rpc__view_of(revocation->serial));
-    RPC__SET(RevokeCertificateRequest, issued_until_ms, revocation->issued_until_ms);
+    if (revocation->serial.len == 0)
+        RPC__SET(RevokeCertificateRequest, issued_until_ms, revocation->issued_until_ms);
+    else
+        RPC__SET(RevokeCertificateRequest, expires_at_ms, revocation->expires_at_ms);
 }
 
 grpc_slice rpc__revocation_encode(const struct revocation *revocation) {
@@ -39,9 +42,13 @@ static const char *take(const phalanx_v1_RevokeCertificateRequest *from, struct 
         return "serial: must be up to 32 pairs of upper-case hexadecimal digits";
     if (c.user[0] == '\0' && c.serial[0] == '\0')
         return "user: must not be empty without a serial number";
-    revocation_put(w,
-                   &(struct revocation){bytes_of_text(c.user), bytes_of_text(c.serial),
-                                        phalanx_v1_RevokeCertificateRequest_issued_until_ms(from)});
+    struct revocation revocation = {.user = bytes_of_text(c.user),
+                                    .serial = bytes_of_text(c.serial)};
+    if (revocation.serial.len == 0)
+        revocation.issued_until_ms = phalanx_v1_RevokeCertificateRequest_issued_until_ms(from);
+    else
+        revocation.expires_at_ms = phalanx_v1_RevokeCertificateRequest_expires_at_ms(from);
+    revocation_put(w, &revocation);
     return NULL;
 }
 

@@ -210,26 +210,44 @@ static int check_names(X509 *leaf, const struct rpc__tls_rules *rules, bool is_e
 /* ---- The cluster's revocations --------------------------------------------------------------- */
 
 static pthread_mutex_t revocations_lock = PTHREAD_MUTEX_INITIALIZER;
-static uint8_t revocations[REVOCATIONS_BYTES_MAX];
-static size_t revocations_len;
+static struct {
+    uint8_t *data;
+    size_t len;
+} revocations[REVOCATION_LISTS];
 static _Atomic uint64_t revocations_version = 1;
 
-void rpc_set_revocations(struct bytes list) {
-    CHECK(list.len <= sizeof revocations);
+static struct bytes revocation_list(size_t number) {
+    return bytes_of(revocations[number].data, revocations[number].len);
+}
+
+void rpc_set_revocations(size_t number, struct bytes list) {
+    CHECK(number < REVOCATION_LISTS);
+    uint8_t *copy = list.len > 0 ? malloc(list.len) : nullptr;
+    CHECK(copy != nullptr || list.len == 0);
+    if (copy)
+        memcpy(copy, list.data, list.len);
     pthread_mutex_lock(&revocations_lock);
-    if (list.len > 0)
-        memcpy(revocations, list.data, list.len);
-    revocations_len = list.len;
+    free(revocations[number].data);
+    revocations[number].data = copy;
+    revocations[number].len = list.len;
     atomic_fetch_add(&revocations_version, 1);
     pthread_mutex_unlock(&revocations_lock);
 }
 
-struct bytes rpc_get_revocations(uint8_t *memory) {
+uint8_t *rpc_copy_revocations(size_t *ret_len) {
+    size_t len = 0;
     pthread_mutex_lock(&revocations_lock);
-    const struct bytes list =
-        bytes_of(memcpy(memory, revocations, revocations_len), revocations_len);
+    for (size_t i = 0; i < REVOCATION_LISTS; i++)
+        len += revocations[i].len;
+    uint8_t *all = malloc(len + 1);
+    CHECK(all != nullptr);
+    struct wire_writer w = wire_writer_of(all, len);
+    for (size_t i = 0; i < REVOCATION_LISTS; i++)
+        if (revocations[i].len > 0)
+            wire_put(&w, revocations[i].data, revocations[i].len);
     pthread_mutex_unlock(&revocations_lock);
-    return list;
+    *ret_len = len;
+    return all;
 }
 
 uint64_t rpc__tls_revocations_version(void) {
@@ -238,8 +256,13 @@ uint64_t rpc__tls_revocations_version(void) {
 
 bool rpc__tls_is_revoked_by_cluster(const X509 *certificate) {
     const struct node_certificate facts = pki_describe(certificate);
+    const struct bytes user = bytes_of_text(facts.user);
+    const size_t numbers[] = {0, revocations_page_of(user, (struct bytes){0}),
+                              revocations_page_of(user, bytes_of_text(facts.serial))};
+    bool is_so = false;
     pthread_mutex_lock(&revocations_lock);
-    bool is_so = revocations_cover(bytes_of(revocations, revocations_len), &facts);
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers && !is_so; i++)
+        is_so = revocations_cover(revocation_list(numbers[i]), &facts);
     pthread_mutex_unlock(&revocations_lock);
     return is_so;
 }

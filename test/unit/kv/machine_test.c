@@ -137,7 +137,9 @@ static enum status revoke_certificate(struct applier *r, const char *user, const
                                       uint64_t until_ms) {
     uint8_t value[2 * KEY_BYTES_MAX];
     struct wire_writer w = wire_writer_of(value, sizeof value);
-    revocation_put(&w, &(struct revocation){bytes_of_text(user), bytes_of_text(serial), until_ms});
+    revocation_put(&w, &(struct revocation){.user = bytes_of_text(user),
+                                            .serial = bytes_of_text(serial),
+                                            .issued_until_ms = until_ms});
     const struct kv_request request = {.operation = KV_SETTING,
                                        .key = bytes_of_text(REVOCATIONS_SETTING),
                                        .value = bytes_of(value, w.len)};

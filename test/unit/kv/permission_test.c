@@ -142,8 +142,9 @@ static void watches_and_administration_need_their_rights(void **state) {
 static void a_user_reads_only_its_own_account_and_roles(void **state) {
     (void)state;
     const char *const users[] = {
-        [KV_AUTH_STATUS] = ANYBODY, [KV_AUTH_LOGIN] = ANYBODY, [KV_AUTH_USER] = READERS,
-        [KV_AUTH_ROLE] = WRITERS,   [KV_AUTH_USERS] = "root",  [KV_AUTH_ROLES] = "root"};
+        [KV_AUTH_STATUS] = ANYBODY, [KV_AUTH_LOGIN] = ANYBODY,    [KV_AUTH_USER] = READERS,
+        [KV_AUTH_ROLE] = WRITERS,   [KV_AUTH_USERS] = "root",     [KV_AUTH_ROLES] = "root",
+        [KV_AUTH_HIDINGS] = "root", [KV_AUTH_INVITATION] = "root"};
     struct kv_request request = {KV_AUTH_READ, .auth = {.user = bytes_of_text("reader"),
                                                         .role = bytes_of_text("writer")}};
     for (size_t i = 0; i < sizeof users / sizeof users[0]; i++) {
