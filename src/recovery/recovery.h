@@ -79,6 +79,11 @@ int64_t recovery_backup_bump(const struct backup_archive *archive, int64_t revis
 int64_t recovery_replacing_bump(const struct recovery_sources *sources, const char *directory,
                                 int64_t revision);
 
+/* Adds to `restore` the revocations of the old data in `directory` and in its folders aside-N. Call
+ * it after the bump, with the directory locked. Old data that cannot be read is a warning. */
+enum status recovery_keep_revocations(const struct recovery_sources *sources, const char *directory,
+                                      struct store_restore *restore, enum store_restore_role role);
+
 struct recovery_target {
     /* Holds no data, or is one of the sources, or is a blank node with a source in aside-N. Any
      * stores in it are set aside. */

@@ -131,6 +131,15 @@ enum store_restore_role {
     STORE_RESTORE_RELATED,
 };
 
+/* Call it after the bump and before changes that other members may not make to their equal states.
+ * The state is then installed as STORE_RESTORE_RELATED, in the family that it has now. For
+ * STORE_RESTORE_SHARED, that family has only the states that are equal now. */
+void store_restore_fix_family(struct store_restore *restore, enum store_restore_role role);
+
+/* After such a change: of the states that were equal, the members take that with the highest sum of
+ * ranks. Among the survivors of a cluster, only the newest log counts. */
+void store_restore_add_rank(struct store_restore *restore, uint64_t rank);
+
 /* Make the directory usable, durably. The machine is gone afterwards. */
 enum status store_restore_install(struct store_restore *restore, enum store_restore_role role);
 

@@ -237,6 +237,9 @@ static enum cli_exit restore(struct job *job) {
     }
     if (status == STATUS_OK) /* after the bump, which fixes the family of the state */
         status = backup_decisions_apply(job->archive, job->decisions, job->restore);
+    if (status == STATUS_OK)
+        status = recovery_keep_revocations(&job->reporter.sources, path, job->restore,
+                                           STORE_RESTORE_RELATED);
     if (status == STATUS_OK && job->flags->replaces)
         status = recovery_supersede_etcd(job->target.directory, &job->reporter.failure);
     if (status == STATUS_OK)

@@ -93,8 +93,8 @@ static void print_target(const struct cli_flags *flags, const struct recovery_ta
     cli_print_old_data(flags, result->aside);
     print_history(result);
     if (target->role == STORE_RESTORE_SHARED || result->kind == RECOVERY_SNAPSHOT)
-        printf(
-            "  note      repeat any later `cert revoke`, and later changes to users and roles\n");
+        printf("  note      repeat later changes to users and roles, and any later `cert revoke`\n"
+               "            that `phalanx revocations` does not list\n");
     cli_print_start(path, name);
     printf("  add more  start others on empty directories with this node's address in PEERS, then\n"
            "            `phalanx member add` and `phalanx member promote` each of them\n");

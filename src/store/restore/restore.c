@@ -24,6 +24,8 @@ struct store_restore {
     uint64_t source_id;        /* the cluster of a survivor; 0: the base is something else */
     uint64_t bumped_family;    /* family_of() just before the revision bump; 0: no bump */
     uint64_t kept_family;      /* of a restored survivor that no cluster has used; 0: none */
+    uint64_t fixed_family;     /* from store_restore_fix_family(); 0: none */
+    uint64_t rank;             /* added to the index by which related states are compared */
     struct node_source source; /* also set if the base is a stream */
     size_t voter_count;
     struct node_conversion conversion;
@@ -289,7 +291,7 @@ static struct store_note note_of(const struct store_restore *restore, enum store
                                    bytes_of(memory, SHA256_BYTES)};
     wire_put_u64(&w, family);
     wire_put_u64(&w, meta->applied_term);
-    wire_put_u64(&w, meta->applied_index);
+    wire_put_u64(&w, meta->applied_index + restore->rank);
     node_conversion_put(&w, &restore->conversion);
     return (struct store_note){bytes_of_text(STORE_RELATED_NOTE),
                                bytes_of(memory, SHA256_BYTES + w.len)};
@@ -316,18 +318,42 @@ static struct store_note source_note_of(const struct store_restore *restore,
     return (struct store_note){bytes_of_text(STORE_SOURCE_NOTE), bytes_of(memory, w.len)};
 }
 
+/* A restored node that is forced to start alone stays related to the other restored members. */
+static bool keeps_family(const struct store_restore *restore) {
+    return restore->kept_family != 0 && restore->bumped_family == 0;
+}
+
+static uint64_t current_family(struct store_restore *restore) {
+    if (restore->fixed_family != 0)
+        return restore->fixed_family;
+    if (keeps_family(restore))
+        return restore->kept_family;
+    return restore->bumped_family != 0 ? restore->bumped_family : family_of(restore, false);
+}
+
+void store_restore_fix_family(struct store_restore *restore, enum store_restore_role role) {
+    const struct kv_meta *meta = kv_machine_meta(store_restore_machine(restore));
+    CHECK(restore->conversion.count == 0);
+    uint64_t position = mix_bits(meta->applied_index) + (uint64_t)meta->revision;
+    restore->fixed_family = role == STORE_RESTORE_SHARED && !keeps_family(restore)
+                                ? (meta->hash ^ mix_bits(position)) | 1
+                                : current_family(restore);
+}
+
+void store_restore_add_rank(struct store_restore *restore, uint64_t rank) {
+    CHECK(restore->fixed_family != 0);
+    if (restore->source_id == 0)
+        restore->rank += rank;
+}
+
 static enum status stage(struct store_restore *restore, enum store_restore_role role) {
     struct kv_machine *machine = store_restore_machine(restore);
     const struct kv_meta *meta = kv_machine_meta(machine);
-    uint64_t family =
-        restore->bumped_family != 0 ? restore->bumped_family : family_of(restore, false);
+    uint64_t family = current_family(restore);
     uint8_t memory[2][NOTE_BYTES];
     struct store_log_head head;
-    /* A restored node that is forced to start alone stays related to the other restored members. */
-    if (restore->kept_family != 0 && restore->bumped_family == 0) {
-        family = restore->kept_family;
+    if (restore->fixed_family != 0 || keeps_family(restore))
         role = STORE_RESTORE_RELATED;
-    }
     if (meta->applied_index == 0) /* the configuration needs a log index */
         kv_load_position(machine, 1, 1);
     enum status status = kv_load_configuration(machine, NULL);
