@@ -170,6 +170,24 @@ def the_files_of_a_deleted_user_never_work_again(story):
 
 
 @test
+def a_deleted_guest_takes_its_role_along_unless_others_need_it(story):
+    team = Team(story)
+    root = team.root
+    for flags in [], ["-with-history"]:
+        team.invite("ci", "-write", "a", "-write", "b", *flags)
+        root.ok("user", "delete", "ci")
+        team.invite("ci", "-read", "a").fails(ERROR, "put", "a/k", "1", says=["permission"])
+        root.ok("user", "delete", "ci")
+    for name in "shared", "roleless":
+        team.invite(name, "-read", "a")
+    for step in ("user add bob -no-password", "user grant bob shared", "user delete shared",
+                 "role delete roleless", "user delete roleless",
+                 "role add ci", "user add ci -no-password", "user grant ci ci", "user delete ci"):
+        root.ok(*step.split())
+    expect(root.ok("role", "list") == b"ci\nshared\n", "a role that was made by hand stays too")
+
+
+@test
 def etcds_api_revokes_nothing_but_the_next_invitation_does(story):
     team = Team(story)
     leaked = Person(story.directory / "thief")

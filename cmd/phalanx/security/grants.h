@@ -24,6 +24,11 @@ enum cli_exit cli_grants_read(struct cli_grants *grants, struct cli_caller *call
 enum cli_exit cli_grants_read_role(struct cli_grants *grants, struct cli_caller *caller,
                                    const char *command, struct bytes role);
 
+/* Finds a user other than `user` who has the role. `ret_holder` is empty if there is none. */
+enum cli_exit cli_grants_find_other_holder(struct cli_caller *caller, const char *command,
+                                           struct bytes role, struct bytes user,
+                                           char ret_holder[static KEY_BYTES_MAX + 1]);
+
 /* Adds a copy of the permission. */
 void cli_grants_add(struct cli_grants *grants, struct kv_permission permission);
 
