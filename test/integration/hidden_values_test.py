@@ -4,16 +4,18 @@
 import base64
 import json
 import re
+import signal
 import urllib.parse
 
 from support import expect, keyed, main, test
+from support.background import Background
 from support.browser import find_browser
 from support.client import CallFailed
 from support.data_tab import DataTab, start_dashboard
 from support.proto import cluster, etcd_kv, inspect
 from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE
 from support.story import wait_until
-from support.team import Team
+from support.team import Person, Team
 from support.watch import EtcdWatch, Watch
 from support.ways_in import Json, tls_context
 
@@ -84,13 +86,14 @@ def a_wider_invitation_hides_only_the_past_of_the_new_keys(story):
 def a_guest_whose_passes_have_all_expired_is_invited_like_a_new_one(story):
     team = Team(story)
     put(team, "a/PORT", "8000")
-    returning = {"ann": ["-ttl", "1h"], "bob": []}
-    staying = {"lasting": [[], ["-ttl", "8s"]], "long": [["-ttl", "1h"], ["-ttl", "8s"]]}
+    returning = {"ann": ["-ttl", "1h"], "bob": [], "auditor": ["-ttl", "1h"], "auditor2": []}
+    staying = {"lasting": [[], ["-ttl", "8s"]], "long": [["-ttl", "1h"], ["-ttl", "8s"]],
+               "historian": [["-ttl", "1h", "-with-history"]]}
     for name, invitations in staying.items():
         for flags in invitations:
             team.root.ok("invite", name, "-read", "a", *flags)
     for name in returning:
-        team.root.ok("invite", name, "-read", "a", "-ttl", "8s")
+        team.root.ok("invite", name, "-read", "a", "-ttl", "8s", *["-with-history"] * name.startswith("auditor"))
     last = team.invite("last", "-read", "a", "-ttl", "8s")
     wait_until(lambda: b"expired" in last("whoami")[2], 60, "that the passes have expired")
     leaked = str(put(team, "a/PASSWORD", "tulip42"))
@@ -103,6 +106,195 @@ def a_guest_whose_passes_have_all_expired_is_invited_like_a_new_one(story):
     old = str(put(team, "a/PORT", "9000") - 1)
     for name, flags in returning.items():
         expect(team.invite(name, "-read", "a", *flags).ok("get", "a/PORT", "-rev", old) == b"8000", name)
+
+
+def pass_secret_through(team, key):
+    """Returns the words that read it."""
+    revision = put(team, key, "tulip42")
+    team.root.ok("delete", key)
+    return "get", key, "-rev", str(revision)
+
+
+def revoke_file(team, name, invitation):
+    path = team.story.directory / f"{name}.pem"
+    path.write_text(invitation["PHALANX_TLS_CERT"])
+    team.root.ok("cert", "revoke", str(path))
+
+
+@test
+def a_guest_whose_certificates_were_revoked_is_invited_like_a_new_one(story):
+    team = Team(story)
+    root = team.root
+    ended = {"all": [], "pass": ["-ttl", "1h"], "historian": [], "file": [], "application": []}
+    first = {name: root.json("invite", name, "-read", "a", *flags, *["-with-history"] * (name == "historian"))
+             for name, flags in {**ended, "rotated": [], "all2": []}.items()}
+    for name in "all", "pass", "historian":
+        root.ok("cert", "revoke", name, "-all")
+    revoke_file(team, "file", first["file"])
+    root.ok("cert", "revoke", str(team.issue_files("application")[1]))
+    root.ok("invite", "rotated", "-read", "a")
+    revoke_file(team, "rotated", first["rotated"])
+
+    read = pass_secret_through(team, "a/PASSWORD")
+    for name, flags in ended.items():
+        says_hidden(team.invite(name, "-read", "a", *flags), *read)
+    for name in "rotated", "all2":
+        expect(team.invite(name, "-read", "a").ok(*read) == b"tulip42", name, "has had access all along")
+    read = pass_secret_through(team, "a/LATER")
+    for name, flags in ended.items():
+        expect(team.invite(name, "-read", "a", *flags).ok(*read) == b"tulip42", name, "is only renewed")
+
+
+@test
+def a_replaced_cluster_key_ends_an_access_but_a_rotation_does_not(story):
+    team = Team(story)
+    node = team.nodes[0]
+    for name in "ann", "bob":
+        team.invite(name, "-read", "a")
+
+    def use_keys(keys):
+        node.settings["GRPC_ADDR"] = node.address
+        expect(node.terminate() == 0)
+        keyed.wait_until_ready(keyed.launch(node, CLUSTER_KEY=keys))
+        team.root.variables["PHALANX_CLUSTER_KEY"] = keys
+
+    def invite_again(name):
+        return Person(story.directory / name, **team.root.json("invite", name, "-read", "a"))
+
+    use_keys(f"{keyed.NEW},{keyed.OLD}")
+    read = pass_secret_through(team, "a/PASSWORD")
+    expect(invite_again("ann").ok(*read) == b"tulip42")
+    use_keys(keyed.NEW)
+    read = pass_secret_through(team, "a/LATER")
+    expect(invite_again("ann").ok(*read) == b"tulip42")
+    says_hidden(invite_again("bob"), *read)
+
+
+@test
+def hide_does_not_report_success_for_a_value_that_is_still_current(story):
+    team = Team(story)
+    root = team.root
+    ann = team.invite("ann", "-read", "shop")
+    for _ in range(2):  # the second put leaves only a copy of the current value behind
+        put(team, "shop/PASSWORD", "tulip42")
+        expect(root.fails(PRECONDITION, "hide", "shop/PASSWORD", says=["shop/PASSWORD stays readable"]) == b"")
+    expect(b"all users" not in root.ok("hide"))
+    root.ok("delete", "shop/PASSWORD")
+    expect(b"current" not in root.ok("hide", "shop/PASSWORD"))
+    expect(b"tulip42" not in ann.ok("log", "shop", "-diff"))
+
+    story.say("the old values are hidden already, and the new secret is current")
+    put(team, "shop/PASSWORD", "rose7")
+    put(team, "shop/new/TOKEN", "lily9")
+    for name, current in ("shop/PASSWORD", "shop/PASSWORD"), ("shop/new", "shop/new/TOKEN"):
+        for _ in range(2):
+            root.fails(PRECONDITION, "hide", name, says=[f"{current} stays readable"])
+    put(team, "shop/PASSWORD", "replaced")
+    expect(b"shop/PASSWORD\tthe current value stays readable\n" in root.ok("hide", "shop/PASSWORD"))
+    expect(b"rose7" not in ann.ok("log", "shop", "-diff"))
+
+    root.ok("import", stdin=b"".join(b"shop/%d\t1\n" % number for number in range(30)))
+    put(team, "shop/newest", "1")
+    result = root.json("hide", "shop")
+    expect((result["current"][0], len(result["current"]), result["current_count"]) == ("shop/newest", 20, 33), result)
+    expect(b"more current values that stay readable: 13\n" in root.ok("hide", "shop"))
+
+
+@test
+def hide_covers_the_reports_that_can_quote_the_value(story):
+    team = Team(story)
+    root = team.root
+    ann = team.invite("ann", "-write", "shop", "-write", "shop-eu")
+    for key in "shop/prod/app.conf", "shop/test/app.conf", "shop-eu/app.conf":
+        put(team, key, "good")
+
+    def start_host(number, folder):
+        return Background(story, team.nodes[0].address, "mirror", folder, f"host-{number}", "-report", "-hostname",
+                          "web", "-check", f"! grep -R ^bad host-{number}/* >&2", PHALANX_CLUSTER_KEY=keyed.OLD)
+
+    def wait_for_report(folder, words):
+        wait_until(lambda: words in root("get", f".phalanx-mirrors/{folder}web")[1], 60, f"{words} from {folder}")
+
+    def quotes(folder):
+        return b"tulip42" in ann.ok("log", f".phalanx-mirrors/{folder}", "-diff", "-limit", "1000")
+
+    def leak_and_replace(key, *folders):
+        for value, words in ("bad tulip42", b"tulip42"), ("good", b'"loaded"'):
+            put(team, key, value)
+            for folder in folders:
+                wait_for_report(folder, words)
+
+    hosts = [start_host(number, folder) for number, folder in enumerate(("shop/prod/", "shop/test/", "shop-eu/"))]
+    for folder in "shop/prod/", "shop/test/", "shop-eu/":
+        leak_and_replace(f"{folder}app.conf", folder)
+    expect(root.json("hide", "shop/prod")["reports"] == ".phalanx-mirrors/shop/prod/")
+    expect(not quotes("shop/prod") and quotes("shop/test") and quotes("shop-eu"))
+    root.ok("hide", "shop/prod/app.conf")
+    root.ok("unhide", "shop/prod")
+    expect(not quotes("shop/prod"), "the hiding of the key still needs it")
+    root.ok("unhide", "shop/prod/app.conf")
+    expect(quotes("shop/prod") and b"all users" not in root.ok("hide"))
+
+    story.say("a host of the parent folder quotes the key too")
+    start_host(3, "shop/")
+    leak_and_replace("shop/prod/app.conf", "shop/prod/", "shop/")
+    root.ok("hide", "shop/prod/app.conf")
+    expect(not quotes("shop") and quotes("shop-eu"))
+
+    story.say("a host has not reported since the secret was replaced")
+    put(team, "shop-eu/app.conf", "bad tulip42")
+    wait_for_report("shop-eu/", b"tulip42")
+    report = root.ok("get", ".phalanx-mirrors/shop-eu/web")
+    hosts[2].terminate()
+    hosts[2].wait()
+    root.ok("put", ".phalanx-mirrors/shop-eu/web", report)
+    put(team, "shop-eu/app.conf", "good")
+    root.fails(PRECONDITION, "hide", "shop-eu", says=[".phalanx-mirrors/shop-eu/web", "may quote"])
+    root.ok("delete", ".phalanx-mirrors/shop-eu/web")
+    root.ok("hide", "shop-eu")
+    expect(not quotes("shop-eu"))
+
+
+@test
+def a_watch_that_has_missed_nothing_outlasts_a_hiding(story):
+    team = Team(story)
+    node = team.nodes[0]
+    ann = team.invite("ann", "-read", "shop")
+    first = put(team, "shop/pw", "tulip42")
+    watch = Background(story, "", "watch", "shop/", "-prefix", "-rev", first, **ann.variables)
+    put(team, "shop/pw", "replaced")
+    watch.wait_for("replaced")
+    node.settings["GRPC_ADDR"] = node.address
+    watch.send_signal(signal.SIGSTOP)  # so that it learns of no later revision
+    expect(node.terminate() == 0)
+    keyed.wait_until_ready(keyed.launch(node))
+    for value in "123":
+        put(team, "other", value)
+    team.root.ok("hide", "shop")
+    watch.send_signal(signal.SIGCONT)
+    put(team, "shop/pw", "later")
+    wait_until(lambda: "later" in watch.output() or watch.poll() is not None, 60, "the next change")
+    expect(watch.poll() is None, watch.output())
+    expect(b"tulip42" not in says_hidden(ann, "watch", "shop/", "-prefix", "-rev", str(first)))
+
+
+@test
+def a_range_is_hidden_wherever_it_overlaps_the_key_or_its_folder(story):
+    team = Team(story)
+    team.invite("ann", "-read", "a")
+    for step in "role add wide", "role grant wide read a z", "user grant ann wide":
+        team.root.ok(*step.split())
+    old = [put(team, "b/pw", value) for value in ("tulip42", "replaced")][0]
+    team.root.ok("hide", "b")
+    ann = team.connect("ann", team.nodes[0])
+    hidden = ("a", "b-"), ("b-", "b/q"), ("b.", "z"), ("b/", "b0"), ("b/p", "b/q")
+    for key, end in *hidden, ("a", "b"), ("b-", "b/"), ("b0", "z"):
+        request = etcd_kv.RangeRequest(key=key.encode(), range_end=end.encode(), revision=old)
+        try:
+            got = list(ann.call("etcdserverpb.KV/Range", request, etcd_kv.RangeResponse).kvs)
+        except CallFailed as failed:
+            got = failed.detail
+        expect(got == (COMPACTED if (key, end) in hidden else []), key, end, got)
 
 
 @test
@@ -134,7 +326,9 @@ def hide_is_audited_listed_and_lifted_and_outlasts_a_restart(story):
     for words in ("hide", "shop/pw"), ("hide",):
         ann.fails(ERROR, *words, says=["role root"])
     for _ in range(2):
-        expect(root.json("hide", "shop/pw") == root.json("hide") == {"key": "shop/pw", "user": "", "revision": 5})
+        hiding = {"key": "shop/pw", "user": "", "revision": 5}
+        expect(root.json("hide", "shop/pw") == {**hiding, "current": ["shop/pw"], "current_count": 1})
+        expect(root.json("hide") == hiding)
     node.wait_for_log("action=HideHistory result=ok by=root")
     expect(re.search(r"action=HideHistory result=ok by=root .* via=raft .* key=shop/pw revision=5", node.log()))
 
@@ -193,6 +387,15 @@ def a_large_revision_is_streamed_without_its_hidden_values(story):
         expect(watch.next().created)
         expect([event.HasField("prev_kv") for event in watch.next(60).events] == [has_previous] * 12)
         watch.end()
+
+    put(team, "other", "1")
+    team.root.ok("hide", "big")
+    watch = EtcdWatch(ann)
+    watch.create("big/", "big0", start_revision=revision, prev_kv=True)
+    expect(watch.next().created)
+    answer = watch.next(60)
+    expect(answer.compact_revision == revision + 1 and not answer.events, "it has missed that revision")
+    watch.end()
 
 
 @test
@@ -253,6 +456,16 @@ class Model:
         first = self.hidden_until(user, (key, ""))
         return {state[key] for revision, state in self.states.items() if revision >= first and key in state}
 
+    def status_of_hide(self, name):
+        """It refuses if the changes since the last hiding have only created keys."""
+        changes = [change for key in KEYS if selects(name, key) for change in self.changes((key, ""))]
+        until = max((revision for (whom, hidden), revision in self.hidings.items()
+                     if not whom and selects(hidden, name)), default=0)
+        previous_values = [previous for revision, _, _, previous in changes if revision > until]
+        if not changes:
+            return NOT_FOUND
+        return OK if any(previous_values or [previous for *_, previous in changes]) else PRECONDITION
+
     def changes(self, span):
         """(revision, key, value, previous value), in order; an absent value is empty."""
         return [(revision, key, *values) for revision in range(2, self.revision + 1) for key in sorted(keys_of(span))
@@ -301,7 +514,7 @@ class Reader:
         watch.create(*span, start_revision=first, prev_kv=True)
         expect(watch.next().created)
         native = Watch(self.client, span[0], prefix=bool(span[1]), start=first)
-        if first < until:
+        if first < until and expected and expected[0][0] <= until:
             answer = watch.next()
             expect(answer.canceled and answer.compact_revision == until and not answer.events, answer)
             try:
@@ -404,7 +617,9 @@ class Operator:
 
     def hide(self):
         name = self.chance.choice(NAMES)
-        if self.team.root("hide", name)[0] != NOT_FOUND:
+        status = self.team.root("hide", name)[0]
+        expect(status == self.model.status_of_hide(name), name, status)
+        if status == OK:
             self.model.hidings["", name] = self.model.revision
 
     def unhide(self):
