@@ -23,11 +23,8 @@ def stop(node):
     node.kill()
 
 
-def start(*nodes):
-    for node in nodes:
-        keyed.launch(node)
-    for node in nodes:
-        keyed.wait_until_ready(node)
+def start(node):
+    keyed.wait_until_ready(keyed.launch(node))
 
 
 def run_offline(team, *words):
@@ -148,31 +145,36 @@ def a_restore_is_silent_without_later_revocations_and_warns_if_it_cannot_tell(st
     expect("cannot read all revocations" in warnings, warnings)
 
 
-@test
-def members_with_different_old_data_agree_on_the_state_with_the_revocations(story):
+def restore_members_with_different_old_data(story, *words):
+    """Only one member's old data has the revocation."""
     team = Team(story, size=3)
-    root, saved = team.root, story.directory / "saved"
-    guests = [guest_of(team, f"guest-{number}") for number in range(3)]
-    root.ok("snapshot", "save", str(saved), "-timeout", "60s")
-    for number, words in enumerate((["recover"], ["snapshot", "restore", "-no-bump"])):
-        informed, *others = team.nodes[number:] + team.nodes[:number]
-        for node in others:
-            stop(node)
-            shutil.copytree(node.data_dir, story.directory / f"behind-{number}-{node.settings['NODE_ID']}")
-        start(*others)
-        root.ok("cert", "revoke", f"guest-{number}", "-all", "-timeout", "60s")
-        wait_until_refused(guests[number], informed)
-        for node in team.nodes:
-            stop(node)
-        for node in others:
-            shutil.rmtree(node.data_dir)
-            (story.directory / f"behind-{number}-{node.settings['NODE_ID']}").rename(node.data_dir)
-        for node in team.nodes:
-            run_offline(team, *words, saved, "-data-dir", node.data_dir, "-replace")
-        start(informed, *others)
-        for node in team.nodes:
-            wait_until_refused(guests[number], node)
-            expect(is_accepted(guests[2], node))
+    saved, (informed, *others) = story.directory / "saved", team.nodes
+    leaked, kept = guest_of(team, "ci"), guest_of(team, "ann")
+    team.root.ok("snapshot", "save", str(saved), "-timeout", "60s")
+    team.root.ok("cert", "revoke", "ci", "-all", "-timeout", "60s")
+    wait_until_refused(leaked, informed)
+    for node in team.nodes:
+        stop(node)
+    for node in others:
+        shutil.rmtree(node.data_dir)
+    for node in team.nodes:
+        run_offline(team, *words, saved, "-data-dir", node.data_dir, "-replace")
+    for node in team.nodes:
+        keyed.launch(node)
+    for node in team.nodes:  # the others restart by themselves, and then fetch that state
+        team.root.ok("auth", "status", "-addr", node.address, "-timeout", "120s")
+        wait_until_refused(leaked, node)
+        expect(is_accepted(kept, node))
+
+
+@test
+def recovered_members_agree_on_the_state_with_the_revocations(story):
+    restore_members_with_different_old_data(story, "recover")
+
+
+@test
+def members_that_are_restored_without_a_bump_agree_on_it_too(story):
+    restore_members_with_different_old_data(story, "snapshot", "restore", "-no-bump")
 
 
 if __name__ == "__main__":
