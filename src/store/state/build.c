@@ -6,6 +6,8 @@ enum status store__build_start(struct store_build *build,
         return STATUS_OK;
     struct kv_meta meta =
         origin->version == STORE_STREAM_VERSION_1 ? kv_import_meta(&origin->meta) : origin->meta;
+    if (build->first_table > KV_TABLE_META) /* a paused entry is dropped too, and applied anew */
+        meta.is_partial = false;
     return store__draft_start(build->draft, &meta);
 }
 
