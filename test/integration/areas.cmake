@@ -22,7 +22,7 @@ set(area_observability "^(alerts|audit|cli_clients|cpu_shortage|dashboard|dashbo
 # src/recovery, src/snapshots, src/lifecycle
 set(area_recovery "ownership|recover|restore|rebuild|repair|cut_short|startup|from_etcd|import_|lost_cluster|wiped|convert")
 # src/auth, src/pki, src/rpc/transport
-set(area_security "^(access|audit|compromise|hidden_values|listeners|perimeter|protections|secrets|strangers)$|auth|tls|token|credentials|permissions|cluster_key|key_rotation")
+set(area_security "^(access|audit|compromise|hidden_values|listeners|perimeter|protections|revocations|secrets|strangers)$|auth|tls|token|credentials|permissions|cluster_key|key_rotation")
 # src/store, src/runtime
 set(area_storage "crash|damage|defragment|disk|powercut|repair|^retention$|sandbox|stored_|transient_errors")
 
