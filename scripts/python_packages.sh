@@ -6,7 +6,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 folder=$PWD/build/python
 # Its programs contain their path.
-stamp="$folder $(cat .python-version test/requirements.txt | sha256sum)"
+stamp="$folder $(python3 --version) $(cat .python-version test/requirements.txt | sha256sum)"
 if [ -x "$folder/bin/python3" ] && [ "$(cat "$folder/stamp" 2>/dev/null)" = "$stamp" ]; then
     exit
 fi

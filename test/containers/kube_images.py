@@ -43,5 +43,5 @@ def write_image(folder, name, program):
 
 
 def make_pause(folder):
-    run("cc", "-static", "-x", "c", "-o", folder / "pause", "-", stdin=PAUSE)
+    run("gcc", "-static", "-x", "c", "-o", folder / "pause", "-", stdin=PAUSE)
     return folder / "pause"

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What `make run` chooses on systems other than this one. Their package tools are mocks."""
 
+import itertools
 import re
 import shutil
 import subprocess
@@ -12,10 +13,25 @@ REAL = ["awk", "bash", "cat", "cksum", "comm", "cut", "dirname", "env", "grep", 
         "sort", "tr", "xargs"]
 NO_ROOT = {"id": "echo 1000"}
 
+# By command: its name in messages, its output, the oldest version that serves, and the one before.
+TOOLS = {"gcc": ("GCC 16", "{}", "16", "15"),
+         "g++": ("G++ 16", "{}", "16.1.0", "9"),
+         "cmake": ("CMake 4.4", "cmake version {}", "4.4.0", "4.3.12"),
+         "python3": ("Python 3.15", "Python {}", "3.15.0rc1", "3.9.25"),
+         "go": ("Go 1.27", "go version go{} linux/amd64", "1.27", "1.26.9"),
+         "node": ("Node.js 26", "v{}", "26.0.0", "24.30.1"),
+         "javac": ("Java 25", "javac {}", "25", "21.0.9"),
+         "mvn": ("Maven 3.9", "Apache Maven {} (0123)", "3.10.0", "3.8.7")}
+CURRENT = {command: f"echo '{output.format(version)}'" for command, (_, output, version, _) in TOOLS.items()}
+
 # Records each requested package with its checksum from the lock files.
 MICROMAMBA = r"""[ $1 != info ] || { echo __glibc=2.28=0; exit; }
     while [ $1 != --prefix ]; do shift; done
     mkdir -p $2/conda-meta
+    case $2 in */languages)
+        mkdir $2/bin $2/go; echo GOTOOLCHAIN=auto >$2/go/go.env
+        printf '#!/bin/sh\nsed -n s/GOTOOLCHAIN=//p %s\n' $2/go/go.env >$2/bin/go; /bin/chmod +x $2/bin/go ;;
+    esac
     printf '%s\n' "$@" | grep = | grep -hFf - third_party/*.lock | awk -v to=$2/conda-meta/ '{
         gsub("=", "-", $1); file = to $1 ".json"; print "    \"sha256\": \"" $2 "\"," >file; close(file) }'"""
 
@@ -32,14 +48,17 @@ def checkout(story):
 
 
 def run_on(story, *command, **mocks):
-    """Runs a script where only these mocks are installed. Returns its result and the calls of the mocks."""
+    """Runs a script where only current tools and these mocks are installed; None uninstalls a tool. Returns its
+    result and the calls of the mocks."""
     folder = story.directory / str(story.random.random())
     folder.mkdir()
     calls = folder / "calls"
     calls.touch()
     for name in REAL:
         (folder / name).symlink_to(shutil.which(name))
-    for name, body in {"id": "echo 0", "make": "", "uname": "echo x86_64", **mocks}.items():
+    for name, body in {"id": "echo 0", "make": "", "uname": "echo x86_64", **CURRENT, **mocks}.items():
+        if body is None:
+            continue
         mock = folder / name.replace("_", "-")
         mock.write_text(f'#!/bin/sh\necho {mock.name} "$@" >>$CALLS\n{body}\n')
         mock.chmod(0o755)
@@ -64,6 +83,86 @@ def installs_the_package_that_apt_offers(story):
         (install,) = [line.split() for line in calls.splitlines() if " install " in line]
         expect(done.returncode == 0 and offers in install and lacks not in install, done, install)
         expect(calls.endswith(" run-native\n") and "docker" not in calls and "micromamba" not in calls, calls)
+
+
+def older(command):
+    _, output, _, version = TOOLS[command]
+    return {command: f"echo '{output.format(version)}'"}
+
+
+@test
+def an_older_or_missing_tool_gets_one_line_before_anything_is_installed(story):
+    for command, (name, _, _, version) in TOOLS.items():
+        goal = "java" if command in ("javac", "mvn") else "suite"
+        for tool, fault in ((older(command), f"has version {version}"), ({command: None}, "prints no version")):
+            done, calls = run_on(story, "scripts/setup.sh", goal, **apt(), **tool)
+            expect(done.returncode == 3 and "apt-get" not in calls and not done.stdout, done, calls)
+            expect(re.fullmatch(rf"setup: Phalanx needs {re.escape(name)} or later, but .*{fault}\n", done.stderr), done)
+    done, calls = run_on(story, "scripts/native_or_container.sh", "test", **apt(), **older("python3"))
+    expect(done.returncode == 1 and "Python 3.15" in done.stderr and "apt-get" not in calls, done, calls)
+
+
+@test
+def current_tools_serve_with_the_libraries_of_apt(story):
+    later = {"gcc": "echo 17", "cmake": "echo cmake version 4.10.1", "python3": "echo Python 4.0.0"}
+    for tools, goal in itertools.product(({}, later), ("build", "quick", "package", "suite", "lint", "model")):
+        done, calls = run_on(story, "scripts/setup.sh", goal, **apt(), **tools, micromamba=MICROMAMBA)
+        expect(done.returncode == 0 and not done.stderr and "micromamba" not in calls, done, calls)
+        installed = set(re.search("--force-confold (.*)", calls)[1].split())
+        expect(not installed & {"gcc", "g++", "cmake", "python3", "python3-venv", "golang-go", "npm"}, installed)
+    done, calls = run_on(story, "scripts/setup.sh", "java", **apt())
+    expect(done.returncode == 0 and "apt-get" not in calls, done, calls)
+
+
+@test
+def only_the_tools_that_would_run_count(story):
+    done, calls = make_run(story, **apt(), **older("python3"), **older("go"), cc="echo 12")
+    expect(done.returncode == 0 and calls.endswith(" run-native\n"), done, calls)
+    done, calls = run_on(story, "env", "CC=gcc-16", "scripts/setup.sh", "build", **apt(), **older("gcc"), gcc_16="echo 16")
+    expect(done.returncode == 0, done, calls)
+    stale = checkout(story) / "build/python/bin/python3"
+    stale.parent.mkdir(parents=True)
+    stale.write_text("#!/bin/sh\necho Python 3.11.2\n")
+    stale.chmod(0o755)
+    done, _ = run_on(story, "bash", "-c", f"PATH={stale.parent}:$PATH scripts/setup.sh quick", **apt())
+    expect(done.returncode == 0, "the virtual environment of an older Python counted:", done)
+
+
+@test
+def the_pinned_tools_or_a_container_replace_older_ones(story):
+    for command, goal in (("gcc", "build"), ("cmake", "package"), ("python3", "quick")):
+        done, calls = run_on(story, "scripts/setup.sh", goal, **apt(), **older(command), micromamba=MICROMAMBA)
+        expect(done.returncode == 0 and TOOLS[command][0] in done.stdout and "apt-get" not in calls, done, calls)
+        expect(all(pin in calls for pin in (" gcc=16.", " cmake=4.4.", " python=3.15.")), calls)
+        shutil.rmtree(checkout(story) / "build")
+    done, calls = run_on(story, "env", "PINNED=0", "scripts/setup.sh", "build", **apt(), **older("gcc"),
+                         micromamba=MICROMAMBA)
+    expect(done.returncode == 3 and "micromamba create" not in calls, done, calls)
+    done, calls = make_run(story, **apt(), **older("gcc"), docker="")
+    expect(done.returncode == 0 and "\ndocker run " in calls and "apt-get" not in calls, done, calls)
+
+
+@test
+def the_pinned_go_serves_beside_the_libraries_of_apt(story):
+    done, calls = run_on(story, "scripts/setup.sh", "suite", **apt(), **older("go"), micromamba=MICROMAMBA)
+    expect(done.returncode == 0 and " go-nocgo=" in calls and " libgrpc-dev " in calls, done, calls)
+    expect(not (checkout(story) / "build/pinned/tools").exists())
+
+
+@test
+def every_debian_downloads_the_sources_of_a_release(story):
+    sources = story.directory / "sources.list.d"
+    sources.mkdir()
+    apt_get = 'for word; do case $word in *sourceparts=*) cat ${word#*=}/* >>$CALLS ;; esac; done'
+    tools = {name: f'exec {shutil.which(name)} "$@"' for name in ("basename", "mktemp")}
+    for suite in ("bookworm", "trixie"):
+        (sources / "a.list").write_text(f"deb file:/mirror {suite} main\n")
+        (sources / "b.sources").write_text(f"Types: deb\nSuites: {suite} {suite}-updates\n")
+        _, calls = run_on(story, "third_party/fetch.sh", **tools, apt_get=apt_get, curl="exit 6",
+                          apt_config=f"echo list=/none parts={sources}")
+        expect("deb-src file:/mirror trixie main\nTypes: deb-src\nSuites: trixie trixie-updates\n" in calls, calls)
+    versions = set(re.findall(r"(?m)^(\w+) (\d\S+) \S+\.tar\.", (ROOT / "third_party/fetch.sh").read_text()))
+    expect(len(versions) == len(dict(versions)) == 5, "a source has two versions:", versions)
 
 
 @test
@@ -123,7 +222,7 @@ def switches_to_the_pinned_packages_if_only_those_of_the_tests_need_root(story):
 @test
 def installs_the_python_modules_of_the_tests_until_they_change(story):
     venv = 'mkdir -p $3/bin; cp $0 $3/bin/python3'
-    system = apt() | {"python3": f'[ "$2" != venv ] || {{ PATH=/bin; {venv}; }}'}
+    system = apt() | {"python3": f'{CURRENT["python3"]}; [ "$2" != venv ] || {{ PATH=/bin; {venv}; }}'}
     requirements = checkout(story) / "test/requirements.txt"
     requirements.parent.mkdir()
     shutil.copy(ROOT / ".python-version", checkout(story))
@@ -132,6 +231,9 @@ def installs_the_python_modules_of_the_tests_until_they_change(story):
         requirements.write_text(text)
         done, calls = run_on(story, "scripts/setup.sh", goal, **system)
         expect(done.returncode == 0 and ("pip install" in calls) == installs, done, calls)
+    system["python3"] = system["python3"].replace("3.15", "3.16")
+    done, calls = run_on(story, "scripts/setup.sh", "test", **system)
+    expect(done.returncode == 0 and "pip install" in calls, done, calls)
 
 
 @test
@@ -168,7 +270,7 @@ def without_a_network_it_does_not_blame_the_system(story):
 def without_an_engine_it_says_what_to_do(story):
     for mocks, advice in (({}, "Install Docker or Podman"), ({"docker": "exit 1"}, "Start it")):
         done, calls = make_run(story, **mocks)
-        expect(done.returncode == 1 and advice in done.stderr and "make" not in calls, done, calls)
+        expect(done.returncode == 1 and advice in done.stderr and "\nmake " not in calls, done, calls)
 
 
 @test

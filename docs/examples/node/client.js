@@ -4,7 +4,7 @@
 //   printf 'put app/color blue\nincrement app/visits\n' | node client.js
 //   node client.js watch app/
 //
-// It loads proto/phalanx/v1/kv.proto from beside this file. PHALANX_ADDR lists the nodes.
+// It needs Node.js 26, and loads proto/phalanx/v1/kv.proto from beside this file. PHALANX_ADDR lists the nodes.
 // For mutual TLS, PHALANX_TLS_CA, PHALANX_TLS_CERT and PHALANX_TLS_KEY name files, or hold PEM text as in an invitation.
 // With your own CA, set PHALANX_TLS_NAME to a name in every node's certificate.
 const { randomBytes } = require('node:crypto');

@@ -4,7 +4,7 @@
     printf 'put app/color blue\\nincrement app/visits\\n' | python3 client.py
     python3 client.py watch app/
 
-It needs grpcio and protobuf. PHALANX_ADDR lists the nodes. For mutual TLS, PHALANX_TLS_CA,
+It needs Python 3.15, grpcio and protobuf. PHALANX_ADDR lists the nodes. For mutual TLS, PHALANX_TLS_CA,
 PHALANX_TLS_CERT and PHALANX_TLS_KEY name files, or hold PEM text as in an invitation. With your own
 CA, set PHALANX_TLS_NAME to a name in every node's certificate.
 """
