@@ -1,4 +1,4 @@
-# What `make install` and `make package` install, below the prefix: the programs,
+# What `make install` and `make dist` install, below the prefix: the programs,
 # their manual pages and completions, the systemd unit, and the protocol's files.
 
 set(manual ${CMAKE_BINARY_DIR}/manual)

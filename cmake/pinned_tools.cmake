@@ -15,6 +15,13 @@ block(PROPAGATE CMAKE_PREFIX_PATH CMAKE_C_FLAGS_INIT CMAKE_EXE_LINKER_FLAGS_INIT
   set(CMAKE_CXX_COMPILER ${tools}/bin/g++ CACHE FILEPATH "")
   set(PROTOBUF_PROTOS ${tools}/include CACHE PATH "")
 
+  # The archive must name no folder of this checkout, and conda-forge's own specs would add those of the tools.
+  if(PHALANX_ARCHIVE)
+    add_compile_options(-specs=builtin.specs)
+    add_link_options(-specs=builtin.specs)
+    return()
+  endif()
+
   # The tools bring other versions of some libraries, so those of the release come first.
   set(CMAKE_PREFIX_PATH ${release} ${tools})
   set(CMAKE_C_FLAGS_INIT "-isystem \"${release}/include\"")
