@@ -40,8 +40,11 @@ def make_package(folder, finished, server):
     build = pathlib.Path(server).parents[1]
     alone = ("flock", build)  # other tests may use this build at the same time
     run(*alone, "cmake", "--build", build, "--target", "manual")
-    run(*alone, build.parent / "scripts/package.sh",
-        env={**os.environ, "PACKAGE_DIR": str(folder), "DPKG_DEB_COMPRESSOR_TYPE": "none"})
+    staged = folder / "staged"  # the hosts have this machine's libraries
+    run(*alone, "cmake", "--install", build, "--prefix=/usr/local", "--strip", env=os.environ | {"DESTDIR": staged})
+    run(build.parent / "scripts/package.sh", env=os.environ | {
+        "PACKAGE_TREE": staged / "usr/local", "PACKAGE_DIR": folder, "DPKG_DEB_COMPRESSOR_TYPE": "none"})
+    shutil.rmtree(staged)
 
 
 def on_all(hosts, script):

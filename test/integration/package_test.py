@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What `make install` and `make package` make: it is complete, names its own paths, and runs."""
+"""What `make install` and `make dist` make: it is complete, names its own paths, and runs."""
 
 import os
 import pathlib
@@ -132,13 +132,14 @@ def expect_settings_to_belong_to_the_operator(root, package):
 @test
 def the_debian_package_installs_and_runs(story):
     require_build()
-    for program in ("dpkg-deb", "dpkg-shlibdeps"):
-        require(program)
-    told = run(ROOT / "scripts/package.sh", env={**os.environ, "PHALANX_BUILD": str(BUILD),
-                                                 "PACKAGE_DIR": str(story.directory)})
+    require("dpkg-deb")
+    staged = story.directory / "staged"  # test/dist has the package with the release's libraries
+    run("cmake", "--install", BUILD, "--prefix=/usr/local", "--strip", env=os.environ | {"DESTDIR": staged})
+    told = run(ROOT / "scripts/package.sh",
+               env=os.environ | {"PACKAGE_TREE": staged / "usr/local", "PACKAGE_DIR": story.directory})
     package = re.search(r"^package: (.*)$", told, re.MULTILINE)[1]
-    fields = run("dpkg-deb", "--field", package, "Package", "Version", "Depends")
-    expect(f"Package: phalanx\nVersion: {version()}\n" in fields and "libgrpc" in fields, fields)
+    fields = run("dpkg-deb", "--field", package, "Package", "Version")
+    expect(f"Package: phalanx\nVersion: {version()}\n" == fields, fields)
     root = story.directory / "root"
     dpkg(root, "--install", package)
     expect_unit_of("/usr", root / "usr/lib/systemd/system/phalanx.service")
@@ -150,8 +151,43 @@ def the_debian_package_installs_and_runs(story):
     expect(put == "revision 2\n", put)
     expect_settings_to_belong_to_the_operator(root, package)
     require("lintian")
-    found = run("lintian", "--fail-on", "none", "--tag-display-limit", "0", package)
+    found = run("lintian", "--fail-on", "none", "--tag-display-limit", "0",
+                "--suppress-tags", "undeclared-elf-prerequisites,missing-dependency-on-libc", package)
     expect("\nE: " not in "\n" + found, found)
+
+
+def release_folder():
+    folder = ROOT / "build/dist"
+    if not (folder / "root/bin/phalanx").exists():
+        raise NotApplicable("`make archive` has not run")
+    return folder
+
+
+@test
+def all_that_we_link_for_the_release_is_hardened(_):
+    root = release_folder() / "root"
+    launchers = list((root / "bin").iterdir())
+    expect(len(launchers) == 3, launchers)
+    for file in (*launchers, *(root / "lib/phalanx" / name for name in ("phalanx", "phalanx-server", "libpsl.so.5"))):
+        headers = run("readelf", "--wide", "--file-header", "--segments", "--dynamic", file)
+        for wanted in (r"Type: +DYN", "GNU_RELRO", r"Flags:.* NOW\b", r"GNU_STACK.* RW "):
+            expect(re.search(wanted, headers), file, "lacks", wanted)
+        expect(not re.search("RPATH|RUNPATH|TEXTREL", headers), file, headers)
+
+
+@test
+def all_that_we_compile_for_the_release_is_hardened(_):
+    """The debug information has the options of each source file."""
+    for name in ("phalanx", "phalanx-server"):
+        units = run("readelf", "--debug-dump=info", "--dwarf-depth=1", release_folder() / f"symbols/{name}.debug")
+        options = {source: producer for producer, source in
+                   re.findall(r"(?s)DW_AT_producer +:([^\n]*).*?DW_AT_name +:[^\n]*?(\S+)\n", units)
+                   if re.match("(src|cmd|proto|third_party|build)/", source)}
+        expect(any("/upb/" in source for source in options), name, list(options)[:20])
+        expect(name == "phalanx" or any("civetweb" in source for source in options), name)
+        soft = [source for source, producer in options.items()
+                if "-fhardened" not in producer or re.search("-fPIC|-fno-stack-protector", producer)]
+        expect(not soft, name, soft)
 
 
 if __name__ == "__main__":
