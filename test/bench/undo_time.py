@@ -1,7 +1,5 @@
 """The time of `phalanx undo` for a prefix, beside that of importing the same keys, and the client's peak memory."""
 
-from __future__ import annotations
-
 import json
 import os
 import statistics

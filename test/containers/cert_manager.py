@@ -5,7 +5,7 @@ import json
 from engine import run
 from support.story import ROOT
 
-MODULE = "github.com/cert-manager/cert-manager@v1.21.3"
+MODULE = "github.com/cert-manager/cert-manager@v1.22.0"
 USAGES = {"server auth": "serverAuth", "client auth": "clientAuth"}
 
 

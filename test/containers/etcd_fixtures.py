@@ -3,7 +3,7 @@
 import os
 import shutil
 
-from engine import conda, run
+from engine import run
 from etcd_stages import HERE, STAND_IN, Host
 from image import ETCD_IMAGE
 from support.story import ROOT, Story
@@ -11,10 +11,10 @@ from support.story import ROOT, Story
 
 def etcd_testcontainers(story: Story) -> None:
     folder = shutil.copytree(HERE / "testcontainers", story.directory / "fixtures")
-    os.environ["PATH"] = f"{conda('nodejs=24')}:{os.environ['PATH']}"
+    run(ROOT / "scripts/setup.sh", "node")
     run("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", cwd=folder)
     run(run(ROOT / "test/foreign/tools.sh", "go").strip() + "/go", "build", "-o", "fixture", cwd=folder, timeout=3600)
-    host = Host(story, "3.7.4")
+    host = Host(story, "3.7.5")
     # Ryuk, which removes leftover containers, would need a registry.
     environment = {**os.environ, "TESTCONTAINERS_RYUK_DISABLED": "true"}
     for flag in host.docker.client[1:]:

@@ -6,14 +6,15 @@
 #   tools.sh coredns            CoreDNS, with only the plugins of the manual's recipe
 #   tools.sh conda PACKAGE...   packages of conda-forge, each as NAME=VERSION; needs micromamba
 #   tools.sh npm                the Node.js clients of pins/package.json; prints their NODE_PATH
-#   tools.sh go                 a Go that can fetch the toolchain which a module asks for
+#   tools.sh go                 Go
 #
 # They are kept in PHALANX_TOOLS, by default ~/.cache/phalanx.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+PATH=$root/build/pinned/languages/bin:$PATH
 tools=${PHALANX_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/phalanx}
-go_version=1.27.5
+etcd_version=$(<"$root/test/foreign/etcd_version.txt")
 
 fail() {
     echo "tools: $*" >&2
@@ -26,7 +27,7 @@ from_conda() { # folder package...
 }
 
 from_npm() { # folder
-    command -v npm >/dev/null || "$root/scripts/setup.sh" node
+    "$root/scripts/setup.sh" node
     mkdir -p "$1/bin"
     cp "$root"/test/foreign/pins/package{,-lock}.json "$1"
     npm ci --silent --no-audit --no-fund --ignore-scripts --prefix "$1"
@@ -38,22 +39,9 @@ node_modules() {
     echo "${bin%/bin}/node_modules"
 }
 
-# Debian 12's Go predates toolchain switching, but can download a toolchain as a module.
-go_toolchain() { # folder
-    command -v go >/dev/null || "$root/scripts/setup.sh" go
-    local module
-    module=golang.org/toolchain@v0.0.1-go$go_version.linux-$(go env GOARCH)
-    (cd / && go mod download "$module")
-    cp -r --no-preserve=mode "$(go env GOMODCACHE)/$module" "$1"
-    chmod -R +x "$1/bin" "$1/pkg/tool"
-}
-
 go_directory() {
-    if [ -n "$(go env GOTOOLCHAIN 2>/dev/null)" ]; then
-        dirname "$(command -v go)"
-    else
-        provide "go-$go_version" go_toolchain
-    fi
+    "$root/scripts/setup.sh" go >&2
+    dirname "$(command -v go)"
 }
 
 # It uses the Go of etcd's own release, because Go decides which certificates etcd accepts.
@@ -103,9 +91,9 @@ provide() { # name installer argument...
 shopt -s inherit_errexit
 case "${1:-} ${2:-}" in
     "etcd 3.4"*) provide "etcd-$2" from_conda "etcd=$2" ;;
-    "etcd "*) provide "etcd-${2:-3.7.4}" etcd_from_modules "${2:-3.7.4}" ;;
+    "etcd "*) provide "etcd-${2:-$etcd_version}" etcd_from_modules "${2:-$etcd_version}" ;;
     "kubernetes ") provide kubernetes-1.34 from_conda kubernetes-{server,client}=1.34.3 ;;
-    "coredns ") provide coredns-1.14.7 coredns_from_module 1.14.7 ;;
+    "coredns ") provide coredns-1.15.0 coredns_from_module 1.15.0 ;;
     "conda "?*) provide "conda-$(printf %s "${*:2}" | tr -c 'a-zA-Z0-9.' -)" from_conda "${@:2}" ;;
     "npm ") node_modules ;;
     "go ") go_directory ;;

@@ -10,7 +10,7 @@ set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 build=$(realpath "${1:?usage: run.sh BUILD [FLAG...]}")
 go=$("$here/../../foreign/tools.sh" go)/go
-PATH=$("$here/../../foreign/tools.sh" etcd 3.7.4):$PATH
+PATH=$("$here/../../foreign/tools.sh" etcd):$PATH
 work=$(mktemp -d "$build/kubernetes-XXXXXX")
 trap 'rm -rf "$work"' EXIT
 

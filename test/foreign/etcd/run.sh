@@ -7,7 +7,7 @@
 # fetched goes to build/etcd and Go's own caches.
 set -euo pipefail
 
-version=v3.6.14
+version=v3.6.18
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$here/../../.."
 work=$PWD/build/etcd

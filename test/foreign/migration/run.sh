@@ -12,7 +12,7 @@ export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$PWD/../../integration PHALANX_ETCD_
 
 case ${1:-} in
     etcd)
-        for version in ${RELEASES:-3.4.16 3.5.36 3.6.17 3.7.4}; do
+        for version in ${RELEASES:-3.4.16 3.5.37 3.6.18 3.7.5}; do
             echo "etcd $version"
             PHALANX_ETCD_BIN=$(../tools.sh etcd "$version")
             python3 etcd_test.py "${@:2}"
@@ -24,7 +24,7 @@ case ${1:-} in
         [ $# -gt 1 ] || ./run.sh past
         ;;
     past)
-        for version in ${RELEASES:-3.4.3 3.4.16 3.5.5 3.5.36 3.6.17 3.7.4}; do
+        for version in ${RELEASES:-3.4.3 3.4.16 3.5.5 3.5.37 3.6.18 3.7.5}; do
             echo "etcd $version"
             PHALANX_ETCD_BIN=$(../tools.sh etcd "$version")
             python3 past_test.py "${@:2}"

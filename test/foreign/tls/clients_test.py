@@ -63,7 +63,7 @@ def etcdctl_and_so_the_go_client(story):
 
 @test
 def grpcurl(story):
-    run("go", "install", "github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.3", GOBIN=str(TOOLS))
+    run("go", "install", "github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.4", GOBIN=str(TOOLS))
     for address, ca, cert, key in each_node(story):
         expect(VALUE in run(TOOLS / "grpcurl", "-cacert", ca, "-cert", cert, "-key", key, "-d", RANGE, address,
                             "etcdserverpb.KV/Range"))
@@ -85,7 +85,6 @@ def python(story):
         story.at_end(client.close)
         expect(client.get("k").value == b"value")
         context = ssl.create_default_context(cafile=ca)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
         context.load_cert_chain(cert, key)
         with urllib.request.urlopen(f"https://{address}/v3/kv/range", RANGE.encode(), context=context) as response:
             expect(VALUE.encode() in response.read())
