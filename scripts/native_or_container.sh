@@ -22,7 +22,7 @@ fail() {
 
 can_build_natively() {
     local status=0
-    scripts/setup.sh build && { [ "$packages" = build ] || scripts/setup.sh "$packages"; } || status=$?
+    scripts/setup.sh "$packages" || status=$?
     [ $status -eq 0 ] || [ $status -eq 3 ] || exit $status
     [ $status -eq 0 ] || return 1
     [ -d build/pinned/tools ] || { command -v dpkg-query && command -v apt-get; } >/dev/null
@@ -57,7 +57,7 @@ run_in_container() {
     fi
     # shellcheck disable=SC2086 # each variable holds several options
     "$engine" build ${DOCKER_BUILD_OPTIONS:-} --file .ci/Dockerfile --target dev --build-arg "PACKAGES=$packages" \
-        --tag "phalanx-$goal" scripts
+        --tag "phalanx-$goal" .
     # shellcheck disable=SC2086
     exec "$engine" run "${options[@]}" ${DOCKER_OPTIONS:-} "phalanx-$goal" sh -c \
         "rsync -rlpt --delete --exclude-from=/checkout/.gitignore /checkout/ /src && exec make $goal-native"

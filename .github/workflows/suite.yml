@@ -43,5 +43,9 @@ jobs:
         with:
           persist-credentials: false
           path: My Projects/phalanx
+      - name: Install GCC, CMake and Python, which this user has
+        run: |
+          docker build --file .ci/Dockerfile --target installer --output "$RUNNER_TEMP" .
+          sudo env PATH="$RUNNER_TEMP:$PATH" scripts/toolchain.sh
       - run: make run
       - run: make test

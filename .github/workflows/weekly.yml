@@ -41,6 +41,4 @@ jobs:
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: ${{ matrix.check }}
-          path: |
-            build/verify
-            accidents
+          path: build/verify

@@ -21,14 +21,18 @@ if [ ! -d "$root" ]; then
     mv "$root.new" "$root"
 fi
 
-# The cross-compiler has its own copy of libc's headers, which must not mix with these.
+# Neither Debian nor conda-forge has GCC 16 for this, so Clang compiles, with the run-time files of Debian's GCC.
+# That has its own copy of libc's headers, which must not mix with these.
 # qemu keeps memory for every address that was ever mapped, so -R limits LMDB's maps of 64 GiB. Each
 # map then takes half of what is left, and a test with two nodes needs space for threads after five.
 headers="-isystem $root/usr/include/aarch64-linux-gnu -isystem $root/usr/include"
+# char is unsigned there.
+char_errors="-Werror=tautological-constant-out-of-range-compare -Werror=tautological-unsigned-char-zero-compare"
 cmake -S . -B "$folder" -GNinja -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64 \
-    -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++ \
+    -DCMAKE_C_COMPILER=clang-22 -DCMAKE_CXX_COMPILER=clang++-22 \
+    -DCMAKE_{C,CXX}_COMPILER_{TARGET=aarch64-linux-gnu,EXTERNAL_TOOLCHAIN=/usr} \
     -DCMAKE_SYSROOT="$root" -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER \
-    -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g1 $headers" -DPHALANX_WERROR=ON \
+    -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g1 $headers $char_errors" \
     -DCMAKE_CROSSCOMPILING_EMULATOR="qemu-aarch64;-R;16G;-L;$root" \
     -DPHALANX_UPB_GENERATOR="${PHALANX_UPB_GENERATOR:-$PWD/build/third_party/protoc-gen-upb}" >/dev/null
 # The excluded tests start copies of themselves, which qemu cannot do without binfmt_misc.

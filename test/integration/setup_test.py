@@ -97,7 +97,8 @@ def an_older_or_missing_tool_gets_one_line_before_anything_is_installed(story):
         for tool, fault in ((older(command), f"has version {version}"), ({command: None}, "prints no version")):
             done, calls = run_on(story, "scripts/setup.sh", goal, **apt(), **tool)
             expect(done.returncode == 3 and "apt-get" not in calls and not done.stdout, done, calls)
-            expect(re.fullmatch(rf"setup: Phalanx needs {re.escape(name)} or later, but .*{fault}\n", done.stderr), done)
+            line = rf"setup: Phalanx needs {re.escape(name)} or later, but .*{fault}\n"
+            expect(re.fullmatch(line, done.stderr), done)
     done, calls = run_on(story, "scripts/native_or_container.sh", "test", **apt(), **older("python3"))
     expect(done.returncode == 1 and "Python 3.15" in done.stderr and "apt-get" not in calls, done, calls)
 
@@ -118,7 +119,8 @@ def current_tools_serve_with_the_libraries_of_apt(story):
 def only_the_tools_that_would_run_count(story):
     done, calls = make_run(story, **apt(), **older("python3"), **older("go"), cc="echo 12")
     expect(done.returncode == 0 and calls.endswith(" run-native\n"), done, calls)
-    done, calls = run_on(story, "env", "CC=gcc-16", "scripts/setup.sh", "build", **apt(), **older("gcc"), gcc_16="echo 16")
+    done, calls = run_on(story, "env", "CC=gcc-16", "scripts/setup.sh", "build", **apt(), **older("gcc"),
+                         gcc_16="echo 16")
     expect(done.returncode == 0, done, calls)
     stale = checkout(story) / "build/python/bin/python3"
     stale.parent.mkdir(parents=True)
