@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 rows=$(printf '%s\n' "$@")
 unprivileged_rows='sim|fuzz|asan|stress|plants|model'
-docker_rows='containers|kubelet|release-gate'
+docker_rows='kubelet|release-gate'
 history_rows='upgrade|mesh|systemd'
 status=0
 
@@ -75,7 +75,7 @@ install_packages() {
 }
 
 has_row_except "workflows|$unprivileged_rows" && check_root
-has_row_except "debian-testing|$unprivileged_rows" && check_micromamba
+has_row_except "$unprivileged_rows" && check_micromamba
 has_row "$history_rows" && check_history
 
 # Most rows add a build or tools to those of the others.

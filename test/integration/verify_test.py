@@ -11,10 +11,10 @@ from support.story import ROOT, require
 
 # Every other target needs a row in scripts/verify_rows.txt, unless a workflow or .ci/run calls it.
 NOT_CHECKS = {"run", "run-native", "cluster", "help", "help-all", "setup", "configure", "programs", "build", "planted",
-              "install", "package", "archive", "dist", "clean", "format", "board", "alerts", "metrics-page",
+              "install", "archive", "dist", "clean", "format", "board", "alerts", "metrics-page",
               "commands-page", "release-programs", "heap-sweep", "flakes", "bench", "bench-dist", "bench-page",
-              "bench-wan", "bench-convert"}
-PARTS_OF_OTHERS = {"test-native", "test-all-native", "integration", "soak-steady"}
+              "bench-wan", "bench-convert", "accidents"}
+PARTS_OF_OTHERS = {"test-native", "test-all-native", "integration", "soak-steady", "containers"}
 ALWAYS = ["ci", "sim", "upgrade", "release-gate"]
 
 REAL_TOOLS = ["awk", "bash", "cat", "cp", "cut", "dirname", "echo", "git", "grep", "mkdir", "sed", "sh",
@@ -166,8 +166,41 @@ def a_change_to_the_manual_repeats_only_the_rows_that_execute_it(story):
     checkout = Checkout(story)
     checkout.commit("docs/internals/raft.md", "words")
     expect(checkout.verify() == (0, ["ci"]))
-    checkout.commit("docs/secure.md", "systemctl start phalanx")
+    checkout.commit("docs/secure.md", "```sh\nsystemctl start phalanx\n```\n")
     expect(checkout.verify() == (0, ["ci", "systemd", "etcd-examples"]))
+
+
+@test
+def a_guide_makes_a_row_due_only_if_a_code_block_has_changed(story):
+    checkout = Checkout(story)
+    guide = "## Start\n\nWords.\n\n1. A step\n   ```sh\n   # as root\n   systemctl start phalanx\n   ```\n"
+    checkout.commit("scripts/verify_rows.txt", "sim: make sim\n    docs/*.md docs/reference/sizing.md\n")
+
+    def is_due_after(page, text):
+        checkout.commit(f"docs/{page}.md", text)
+        return checkout.verify() == (0, ["sim"])
+
+    expect(is_due_after("reference/sizing", "| a table |") and is_due_after("use", guide))
+    guide = guide.replace("Words", "Other words") + "\n## More\n\nWords.\n"
+    expect(not is_due_after("use", guide) and not is_due_after("new", "Words.") and not checkout.errors)
+    for old, new in (("start phalanx", "stop phalanx"), ("as root", "as me"), ("```sh", "```ini"), ("Start", "Stop")):
+        guide = guide.replace(old, new)
+        expect(is_due_after("use", guide), new)
+    checkout.git("rm", "docs/use.md")
+    expect(checkout.verify() == (0, ["sim"]) and not checkout.errors, checkout.errors)
+    checkout.results.write_text("sim passed 0123abcd 1\n")
+    expect(checkout.verify() == (0, ["sim"]), "a commit that the clone lacks counts as a change")
+
+
+@test
+def etcd_runs_as_the_control_only_when_its_version_changes(story):
+    checkout = Checkout(story)
+    checkout.commit("src/pki/file.c", "new")
+    checkout.verify("list", "release")
+    expect("tls" in checkout.shown and "etcd-control" not in checkout.shown, checkout.shown)
+    checkout.commit("test/foreign/etcd_version.txt", "3.8.0")
+    checkout.verify("list", "release")
+    expect("etcd-control" in checkout.shown, checkout.shown)
 
 
 @test
@@ -230,7 +263,7 @@ def verify_refuses_a_docker_that_cannot_start_the_privileged_container(story):
 
     expect(not runs("release-gate", old, limited) and "sys_resource" in checkout.errors, checkout.errors)
     expect(runs("release-gate", old, full) and runs("release-gate", new, limited), checkout.errors)
-    expect(runs("release-gate", old, limited, "--cap-add=SYS_ADMIN") and runs("containers", old, limited))
+    expect(runs("release-gate", old, limited, "--cap-add=SYS_ADMIN") and runs("kubelet", old, limited))
     checkout.mock(docker="")
     expect(runs("release-gate", old, limited), "a running engine has its own capabilities:", checkout.errors)
 

@@ -4,8 +4,12 @@
 #   run.sh [milvus|dynamo|tooz|coredns|patroni|kubernetes]...    default: all of them
 #
 # The first three come from PyPI, into build/dependants; see dependants_test.py. They need root.
+# CONTROL=1 runs these three on etcd instead.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
+
+store=phalanx
+[ -z "${CONTROL:-}" ] || store=etcd
 
 # These two pin libraries that have no build for a later Python: grpcio 1.60 and pydantic 2.13.
 declare -A python_of=([milvus]=3.12 [dynamo]=3.14)
@@ -22,7 +26,7 @@ from_pypi() { # name
     fi
     etcd=$(test/foreign/tools.sh etcd)
     PATH="$etcd:$PATH:/usr/sbin" PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1 \
-        python3 test/foreign/dependants/dependants_test.py "$1_on_etcd" "$1_on_phalanx"
+        python3 test/foreign/dependants/dependants_test.py "$1_on_$store"
 }
 
 [ $# -gt 0 ] || set -- milvus dynamo tooz coredns patroni kubernetes

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the transport tests with real proxies and clients: on etcd as the control, then on Phalanx.
+# Runs the transport tests with real proxies and clients. CONTROL=1 runs them on etcd.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -8,9 +8,6 @@ environment=../build/proxies
 python3 -m venv "$environment"
 "$environment/bin/pip" install --quiet --requirement requirements.txt --constraint foreign/pins/etcd3gw.txt etcd3gw
 export PATH="$etcd:$PATH:/usr/sbin"
-for control in "$etcd/etcd" ""; do
-    echo "== ${control:-Phalanx}"
-    for script in integration/etcd_transport_test.py foreign/proxies/proxies_test.py; do
-        PHALANX_CONTROL=$control "$environment/bin/python" "$script"
-    done
+for script in integration/etcd_transport_test.py foreign/proxies/proxies_test.py; do
+    PHALANX_CONTROL=${CONTROL:+$etcd/etcd} "$environment/bin/python" "$script"
 done

@@ -9,7 +9,7 @@ go=$(../tools.sh go)
 "$go/go" -C go build -o "$tools/workload" .
 NODE_PATH=$(../tools.sh npm)
 export NODE_PATH
-hash mvn javac 2>/dev/null || ../../../scripts/setup.sh java
+../../../scripts/setup.sh java
 mvn --quiet --file ../tls/pom.xml dependency:copy-dependencies "-DoutputDirectory=$tools/jars"
 javac -cp "$tools/jars/*" -d "$tools" Workload.java
 [ $# -gt 0 ] || set -- {plaintext,tls}{,_and_a_slow_disk}
