@@ -8,7 +8,16 @@ prefix=/opt/phalanx-tools
 PINNED_PREFIX=$prefix third_party/pinned.sh install tools
 
 # conda-forge's own specs add its headers and libraries. These find the system's, in their multiarch folders.
-printf '%%include <builtin.specs>\n\n*multilib:\n.:../lib:%s-linux-gnu ;\n\n' "$(uname -m)" >$prefix/system.specs
+cat >$prefix/system.specs <<END
+%include <builtin.specs>
+
+*link:
++ --sysroot=%R
+
+*multilib:
+.:../lib:$(uname -m)-linux-gnu ;
+
+END
 for name in gcc g++; do
     rm -f /usr/local/bin/$name
     printf '#!/bin/sh\nexec %s -specs=%s --sysroot=/ "$@"\n' $prefix/bin/$name $prefix/system.specs >/usr/local/bin/$name
