@@ -134,6 +134,7 @@ def python_commands(files: list[str]) -> list[Command]:
     ]
     if sources := [file for file in files if not file.startswith("test/")]:
         commands.append(["env", f"MYPYPATH={python_stubs()}", venv / "bin/mypy", "--strict", "--follow-imports=silent",
+                         "--python-version=3.15",
                          "--scripts-are-modules", f"--cache-dir={TOOLS}/mypy", *sources])
     return commands
 

@@ -11,8 +11,6 @@ A store of scale 1 has, from the oldest to the newest:
     other/         only in a full history: 800,000 versions of 1,000 keys, which no command names
     data/          2,000 values of 100 bytes, and then 30 of 100 kB"""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json
