@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a make target natively where scripts/setup.sh can install what it needs, and otherwise in a container.
 #
-#   scripts/native_or_container.sh run|test|test-all
+#   scripts/native_or_container.sh run|test|test-rest
 #
 # CONTAINER=docker or CONTAINER=podman forces the container, and CONTAINER=none forbids it.
 # DOCKER_OPTIONS and DOCKER_BUILD_OPTIONS go to the engine. This script also runs on macOS's Bash 3.2.
@@ -12,7 +12,7 @@ engine=${CONTAINER:-}
 case $goal in
     run) packages=build ;;
     test) packages=quick ;;
-    test-all) packages=suite ;;
+    test-rest) packages=suite ;;
 esac
 
 fail() {

@@ -257,7 +257,7 @@ def refuses_a_source_from_its_makers_with_another_checksum(story):
 
 @test
 def the_container_has_the_packages_of_its_tier(story):
-    for goal, packages in (("run", "build"), ("test", "quick"), ("test-all", "suite")):
+    for goal, packages in (("run", "build"), ("test", "quick"), ("test-rest", "suite")):
         done, calls = run_on(story, "scripts/native_or_container.sh", goal, docker="")
         expect(f" PACKAGES={packages} " in calls and calls.endswith(f" make {goal}-native\n"), done, calls)
 

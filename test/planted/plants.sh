@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Each planted bug must be caught by the directed test that catchers.txt names, every time.
 #
-#   plants.sh build-folder           what `make test-all` runs
+#   plants.sh build-folder           what `make test-rest` runs
 #   plants.sh build-folder seeds     and after how many seeds a simulation catches it, if it does
 #
 # Four bugs lie in the simulators' own disk and nodes: those are for seeds alone.
