@@ -1,10 +1,10 @@
-/* The bytes of a note that takes a detour (replica/detour.h), after its first byte: the stamp as
+/* The bytes of a note that takes a detour (detour/detour.h), after its first byte: the stamp as
  * four u64, and then the note as it would be sent on a link. */
 #ifndef PHALANX_PEERS_RELAYED_NOTE_H
 #define PHALANX_PEERS_RELAYED_NOTE_H
 
 #include "base/wire.h"
-#include "replica/detour.h"
+#include "detour/detour.h"
 
 #define RELAYED_NOTE_STAMP_BYTES (4 * sizeof(uint64_t))
 

@@ -1,10 +1,10 @@
-/* Detours around broken links. The nodes run replica/detour.c, and this file is its surroundings,
+/* Detours around broken links. The nodes run detour/detour.c, and this file is its surroundings,
  * as peers/relay.c is in the server. Pings and probes are lost with a cut or with their connection,
  * and wait while their receiver is frozen. */
 #ifndef PHALANX_SIM_DETOURS_H
 #define PHALANX_SIM_DETOURS_H
 
-#include "replica/detour.h"
+#include "detour/detour.h"
 
 struct sim_node;
 struct sim_message;

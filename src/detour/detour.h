@@ -22,8 +22,8 @@
  *
  * A leader has vanished if it responds on no route, and its machine responds to nothing either. A
  * process that only stands still keeps the whole election timeout, as its kernel responds. */
-#ifndef PHALANX_REPLICA_DETOUR_H
-#define PHALANX_REPLICA_DETOUR_H
+#ifndef PHALANX_DETOUR_DETOUR_H
+#define PHALANX_DETOUR_DETOUR_H
 
 #include "replica/handshake.h"
 
