@@ -32,7 +32,7 @@ def nothing_acknowledged_is_lost_when_the_leader_is_killed(story):
 
 
 def failover_s(cluster):
-    """Kills the leader. Voters that have promised silence wait 0.8 election timeouts from the last heartbeat."""
+    """Kills the leader. Voters that have promised silence wait half an election timeout from the last heartbeat."""
     leader = cluster.leader()
     for node in cluster:
         node.get("key")  # the leader confirms it by a heartbeat round
@@ -77,7 +77,7 @@ def clients_that_require_a_leader_wait_for_the_successor_of_a_killed_one(story):
 
 @test
 def with_a_read_rule_the_voters_wait_for_the_leases_of_a_killed_leader(story):
-    cluster = story.cluster(3, **STEADY).start()
+    cluster = story.cluster(3, TICK_MS=100, ELECTION=80).start()
     leader = cluster.leader()
     expect((done := story.cli("reads", "set", "everywhere", "-addr", leader.address)).status == 0, done)
     for node in cluster.others(leader):

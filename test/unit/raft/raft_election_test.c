@@ -109,7 +109,7 @@ static void lose(struct solo *s, raft_id peer) {
 }
 
 /* Twice a lease: for so long the leader may count on this node's silence. */
-#define LOST_WAIT_MS (SOLO_TIMEOUT_MS * 4 / 5)
+#define LOST_WAIT_MS (SOLO_TIMEOUT_MS / 2)
 
 static void a_lost_leader_is_waited_for_until_its_lease_has_ended_and_little_more(void **state) {
     (void)state;

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #define GRANT_MS (SOLO_TIMEOUT_MS / 4)
-#define LEASE_MS (SOLO_TIMEOUT_MS * 2 / 5)
+#define LEASE_MS (SOLO_TIMEOUT_MS / 4)
 #define CONFIG 1 /* sets: of the keys that members may read, */
 #define REST 2   /* and of the others */
 #define LIFE 77
@@ -341,8 +341,8 @@ static void a_lease_for_less_waits_for_the_end_of_the_one_before(void **state) {
     assert_int_equal(committed(&s), index - 1);
     assert_int_equal(solo_receive(&s, from_ack(3, 1, index)), STATUS_OK);
     solo_elapse(&s, 2 * GRANT_MS);
-    hear(&s, 2);
-    assert_int_equal(ask(&s, 3), GRANT_MS);
+    hear(&s, 2); /* it repeats the round of a heartbeat ago */
+    assert_int_equal(ask(&s, 3), LEASE_MS - SOLO_HEARTBEAT_MS);
     solo_stop(&s);
 }
 

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#define LEASE_MS (SOLO_TIMEOUT_MS * 2 / 5)
+#define LEASE_MS (SOLO_TIMEOUT_MS / 4)
 
 static void answer(struct solo *s, raft_id id, uint64_t timeout_ms) {
     uint64_t round = solo_sent(s, RAFT_HEARTBEAT, id)->heartbeat.round;
@@ -24,14 +24,14 @@ static struct raft_event configure(const struct raft_configuration *target) {
     return (struct raft_event){.kind = RAFT_EVENT_CONFIGURE, .target = target};
 }
 
-static void lasts_two_fifths_of_a_timeout_from_when_its_round_was_sent(void **state) {
+static void lasts_a_quarter_of_a_timeout_from_when_its_round_was_sent(void **state) {
     (void)state;
     struct solo s;
     solo_start_as_leader(&s, 3);
     solo_elapse(&s, SOLO_HEARTBEAT_MS);
     uint64_t sent_ms = s.now_ms;
     assert_false(has_lease(&s));
-    s.now_ms += 300; /* the answer takes its time */
+    s.now_ms += 200; /* the answer takes its time */
     answer(&s, 2, SOLO_TIMEOUT_MS);
     assert_true(raft_has_lease(s.raft, sent_ms + LEASE_MS - 1));
     assert_false(raft_has_lease(s.raft, sent_ms + LEASE_MS));
@@ -103,7 +103,7 @@ static void a_late_answer_to_an_older_round_does_not_renew_it(void **state) {
     solo_elapse(&s, SOLO_HEARTBEAT_MS);
     answer(&s, 2, SOLO_TIMEOUT_MS);
     uint64_t end_ms = s.now_ms + LEASE_MS;
-    s.now_ms += 400;
+    s.now_ms += LEASE_MS;
     assert_int_equal(solo_receive(&s, from_heartbeat_answer(2, 1, older, SOLO_TIMEOUT_MS)),
                      STATUS_STALE);
     assert_true(raft_has_lease(s.raft, end_ms - 1));
@@ -238,7 +238,7 @@ static void none_before_the_noop_is_committed(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lasts_two_fifths_of_a_timeout_from_when_its_round_was_sent),
+        cmocka_unit_test(lasts_a_quarter_of_a_timeout_from_when_its_round_was_sent),
         cmocka_unit_test(ends_while_the_process_is_paused_between_an_event_and_its_turn),
         cmocka_unit_test(counts_from_the_smallest_timeout_that_was_declared),
         cmocka_unit_test(a_longer_timeout_elsewhere_does_not_lengthen_it),
