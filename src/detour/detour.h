@@ -3,13 +3,23 @@
  *
  * Pure, like handshake.h. The caller reports what it sends and hears, and provides the ports.
  *
- *   1. A response is late after a round trip and DETOUR_LATE_MS. The peer then gets a ping.
- *   2. If the pong is late too, the link is suspect. Requests wait unsent, and a probe goes to the
- *      peer through each other member. The probes are repeated every DETOUR_SEARCH_MS.
- *   3. The first response to a probe selects the relay. Messages and requests take that route for
- *      as long as the link is suspect and the relay's probes are answered.
- *   4. If the link still delivers nothing at the next probe, it is broken. The probes say so, and
- *      the peer then suspects the link too, because it may have failed in one direction only.
+ * A peer's link has one of four states:
+ *
+ *            ping()              search()             detours_disconnected()
+ *     GOOD ---------> PINGED -------------> BROKEN ---------------------------> CLOSED
+ *      ^                |                     |           (from each state)       |
+ *      +-- detours_pong() --------------------+                                   |
+ *      +-- detours_connected() ---------------------------------------------------+
+ *
+ *   GOOD    A response is late after a round trip and DETOUR_LATE_MS. The peer then gets a ping.
+ *   PINGED  If the pong is late too, the link is suspect. Requests wait unsent, and a probe goes to
+ *           the peer through each other member, again every DETOUR_SEARCH_MS. The first response
+ *           selects the relay. Messages and requests take that route for as long as the link is
+ *           suspect and the relay's probes are answered.
+ *   BROKEN  The link still delivered nothing at the next probe. The probes say so, and the peer
+ *           then suspects the link too, because it may have failed in one direction only. If
+ *           requests may wait on the link and could go another way, this node closes it.
+ *   CLOSED  As BROKEN, but there is no connection.
  *
  * Only a response to a probe makes a route. So there is none through or to a member that does not
  * know detours, or that refuses the stamp.
@@ -47,6 +57,9 @@ struct detour_ports {
     bool (*is_receiving)(void *context, raft_id id, uint64_t within_ms);
     /* Messages to this peer have begun to take a route. Earlier ones may be lost. */
     void (*on_route)(void *context, raft_id id);
+    /* Closes the peer's connections, which ends the requests on them. detours_disconnected()
+     * follows later. */
+    void (*close)(void *context, raft_id id);
     /* Asks the peer's kernel for a sign of life. False: it has given one within this time.
      * Otherwise knock_is_answered() follows once, a round trip later. */
     bool (*knock)(void *context, raft_id id, uint64_t within_ms);
@@ -54,23 +67,47 @@ struct detour_ports {
     void (*on_vanished)(void *context, raft_id id);
 };
 
-/* A peer that has completed a handshake with this start. Moments are 0 if there was none. */
+enum detour_link_state { DETOUR_GOOD, DETOUR_PINGED, DETOUR_BROKEN, DETOUR_CLOSED };
+
+/* This node's own connections to a peer. Here and below, moments are 0 if there was none. */
+struct detour_link {
+    enum detour_link_state state;
+    bool has_requests; /* clients' requests were forwarded on it */
+    uint64_t trip_ms;
+    uint64_t heard_at_ms;
+    uint64_t pinged_at_ms;     /* the first ping without a pong */
+    uint64_t complained_at_ms; /* the peer's last probe that called the link broken */
+};
+
+/* The way to a peer through a relay. */
+struct detour_route {
+    raft_id relay;           /* 0: none */
+    uint64_t searched_at_ms; /* this node's last probes */
+    uint64_t found_at_ms;    /* since when there has been a route */
+    uint64_t answered_at_ms; /* the last response to a probe through `relay` */
+    uint64_t trip_us;        /* of that probe */
+};
+
+enum detour_contact_state {
+    DETOUR_HEARD,   /* the peer owes no response */
+    DETOUR_AWAITED, /* it owes one */
+    DETOUR_KNOCKED, /* it leads, has owed one for long, and its machine has got a knock */
+};
+
+/* Whether a peer responds at all, on its link or through a relay. */
+struct detour_contact {
+    enum detour_contact_state state;
+    uint64_t asked_at_ms;   /* when it left DETOUR_HEARD */
+    uint64_t knock_from_ms; /* no knock before it */
+};
+
+/* A peer that has completed a handshake with this start. */
 struct detour_peer {
     raft_id id;
     uint64_t nonce; /* of the start that completed it last */
-    bool is_connected;
-    bool is_broken;            /* its link, as of the last probes */
-    bool has_knocked;          /* since it was last heard */
-    uint64_t knock_from_ms;    /* no knock before it */
-    uint64_t trip_ms;          /* on its link */
-    uint64_t heard_at_ms;      /* its last message on its link */
-    uint64_t asked_at_ms;      /* the first message to need a response, since it was heard at all */
-    uint64_t pinged_at_ms;     /* the first ping without a pong */
-    uint64_t complained_at_ms; /* its last probe that called the link broken */
-    uint64_t searched_at_ms;   /* this node's last probes */
-    raft_id relay;             /* 0: none */
-    uint64_t answered_at_ms;   /* the last response to a probe through `relay` */
-    uint64_t route_us;         /* the round trip of that probe */
+    struct detour_link link;
+    struct detour_route route;
+    struct detour_contact contact;
 };
 
 struct detours {
@@ -103,9 +140,11 @@ void detours_ping(struct detours *d, raft_id id, uint64_t now_ms);
 
 /* After detours_admit() has taken a probe, or the response to one. The caller responds to each
  * probe through the same relay. */
-void detours_probed(struct detours *d, raft_id id, bool is_broken, uint64_t now_ms);
+void detours_probed(struct detours *d, raft_id id, bool says_broken, uint64_t now_ms);
 void detours_probe_answered(struct detours *d, raft_id id, raft_id relay, uint64_t trip_us,
                             uint64_t now_ms);
+/* This node has passed on a probe for the peer. So an idle member, too, notices a failure soon. */
+void detours_probe_relayed(struct detours *d, raft_id id, uint64_t now_ms);
 
 /* Call detours_tick() at detours_deadline_ms(); more often does no harm. */
 void detours_tick(struct detours *d, uint64_t now_ms);
@@ -133,8 +172,8 @@ enum detour_request {
 raft_id detours_forward(struct detours *d, raft_id leader, enum detour_request request,
                         uint64_t now_ms);
 
-/* A peer whose link is broken and that has had a relay since; NULL: not so. */
-const struct detour_peer *detours_around(const struct detours *d, raft_id id);
+/* The route of a peer whose link is broken and that has had a relay since; NULL: not so. */
+const struct detour_route *detours_around(const struct detours *d, raft_id id);
 
 /* ---- Receiving ------------------------------------------------------------------------------- */
 

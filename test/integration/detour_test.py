@@ -9,7 +9,8 @@ from support.client import insist
 from support.cluster import STEADY
 from support.keyed import OLD, ask, wait_until_ready
 from support.mesh import Mesh, region_of
-from support.story import wait_until
+from support.scene import ask as ask_etcd
+from support.story import is_soon, wait_until
 
 PATIENCE = ("-timeout", "60s")
 
@@ -47,6 +48,25 @@ def every_member_serves_across_a_broken_link(story):
         cluster.heal()
         wait_until(lambda: not detours_of(leader) and not detours_of(away), 60, "that the link is used again")
     expect(cluster.wait_level().term == term, "the term moved; it was", term)
+
+
+@test
+def a_renewal_that_is_already_on_the_broken_link_takes_the_detour(story):
+    """The connections would time out only after 30 s, and the server gives a request 5 s."""
+    cluster = story.cluster(3, TICK_MS=100, ELECTION=300).start()
+    leader = cluster.wait_until_all_follow()
+    away, relay = cluster.others(leader)
+    client = away.client()
+    expect("TTL: 600" in (said := ask_etcd(client, "Lease/LeaseGrant ID:7 TTL:600")), said)
+    cluster.separate([leader], [away])
+    began = time.monotonic()
+    said = ask_etcd(client, "Lease/LeaseKeepAlive ID:7")
+    taken_s = time.monotonic() - began
+    expect("TTL: 600" in said and is_soon(taken_s, 4), said, taken_s)
+    expect("closing a broken link" in away.log() and "closing a broken link" not in relay.log(), away.log())
+    cluster.heal()
+    wait_until(lambda: not detours_of(leader) and not detours_of(away), 60, "that the link is used again")
+    expect_served(story, away)
 
 
 @test
@@ -137,7 +157,7 @@ def has_vanished(mesh):
 @test
 def only_a_leader_whose_machine_is_silent_has_vanished(story):
     """Followers judge after 4.5 s. That is long, so that a loaded machine does not stretch the blackout past it."""
-    mesh = Mesh(story, ELECTION=40)
+    mesh = Mesh(story, ELECTION=60)
     region = region_of(mesh.wait_until_all_follow())
     mesh.signal(region, signal.SIGSTOP)
     time.sleep(6)

@@ -63,7 +63,11 @@ static void take(struct sim_node *node, const struct handshake *handshake, struc
         switch (detours_admit(&node->detours, handshake, note.stamp)) {
         case DETOUR_DROP: break;
         case DETOUR_TAKE: take_probe(node, handshake->peer, note); break;
-        case DETOUR_PASS_ON: send(node, note.stamp.to, note); break;
+        case DETOUR_PASS_ON:
+            send(node, note.stamp.to, note);
+            if (note.kind == NOTE_PROBE)
+                detours_probe_relayed(&node->detours, note.stamp.to, sim_node_clock_ms(node));
+            break;
         }
     }
     sim_node_wake(node);
@@ -110,6 +114,20 @@ static void port_on_route(void *context, raft_id id) {
     replica_peer_found(node->replica);
 }
 
+static void close_link(void *context, void *data, uint64_t other) {
+    struct sim_node *node = context;
+    (void)data;
+    sim_links_break(node->sim, node->number, other);
+}
+
+static void port_close(void *context, raft_id id) {
+    struct sim_node *node = context;
+    size_t other = sim_node_of(node->sim, id)->number;
+    sim_trace(node->sim, "node %zu closes its broken link to node %zu", node->number, other);
+    node->sim->result.closed_count++;
+    sim_plan(node->sim, 0, close_link, node, nullptr, other);
+}
+
 /* The kernel of a frozen process responds. */
 static bool port_knock_is_answered(void *context, raft_id id) {
     const struct sim_node *node = context;
@@ -139,6 +157,7 @@ void sim_detours_start(struct sim_node *node) {
                                                .probe = port_probe,
                                                .is_receiving = port_is_receiving,
                                                .on_route = port_on_route,
+                                               .close = port_close,
                                                .knock = port_knock,
                                                .knock_is_answered = port_knock_is_answered,
                                                .on_vanished = port_on_vanished}};

@@ -9,6 +9,9 @@
 #define TTL_S_MAX 4
 #define CLOCK_US 2000 /* clocks count whole milliseconds */
 
+constexpr uint64_t PATIENT_TTL_S = 5;
+constexpr uint64_t PATIENT_PAUSE_US = PATIENT_TTL_S * 1000000 / 3; /* as in etcd's client */
+
 /* ---- Claims ---------------------------------------------------------------------------------- */
 
 /* Leases are numbered from 1. */
@@ -71,6 +74,8 @@ static void take(void *context, uint64_t tag, const struct sim_answer *answer);
 
 static void wait(struct sim_holder *holder) {
     uint64_t pause_us = sim_random_between(&holder->random, 50, 900) * 1000;
+    if (holder->sim->weather.has_patient_holders && holder->renewing_since_us == 0)
+        pause_us = PATIENT_PAUSE_US;
     sim_plan(holder->sim, pause_us, act, holder, NULL, ++holder->question);
 }
 
@@ -84,6 +89,10 @@ static void ask(struct sim_holder *holder, const struct kv_request *request) {
                             .answered = take,
                             .context = holder,
                             .tag = ++holder->question};
+    if (sim->weather.has_patient_holders) {
+        call.node = (holder->number + 1) % sim->weather.node_count;
+        call.wait_ms = REQUEST_WAIT_MS_MAX;
+    }
     holder->operation = request->operation;
     holder->asked_us = sim->now_us;
     sim_call_send(sim, &call);
@@ -96,10 +105,18 @@ static void grant(struct sim_holder *holder) {
         return;
     sim->leases[sim->lease_count++] = (struct sim_lease){0};
     holder->lease = (int64_t)sim->lease_count;
+    uint64_t ttl_s = sim->weather.has_patient_holders
+                         ? PATIENT_TTL_S
+                         : sim_random_between(&holder->random, TTL_S_MIN, TTL_S_MAX);
     ask(holder, &(struct kv_request){.operation = KV_LEASE_GRANT,
                                      .lease = holder->lease,
-                                     .ttl_s = (int64_t)sim_random_between(&holder->random,
-                                                                          TTL_S_MIN, TTL_S_MAX)});
+                                     .ttl_s = (int64_t)ttl_s});
+}
+
+static void renew(struct sim_holder *holder) {
+    if (holder->sim->weather.has_patient_holders && holder->renewing_since_us == 0)
+        holder->renewing_since_us = holder->sim->now_us;
+    ask(holder, &(struct kv_request){.operation = KV_LEASE_RENEW, .lease = holder->lease});
 }
 
 /* With the lease, or without: then the key no longer ends with it. */
@@ -134,14 +151,16 @@ static void act(void *context, void *data, uint64_t tag) {
     if (tag != holder->question || holder->sim->is_calm)
         return;
     uint64_t dice = sim_random_below(&holder->random, 100);
-    if (holder->lease == 0 || dice < 4)
+    if (holder->lease != 0 && holder->sim->weather.has_patient_holders)
+        renew(holder);
+    else if (holder->lease == 0 || dice < 4)
         grant(holder);
     else if (dice < 8)
         revoke(holder);
     else if (dice < 45)
         put(holder);
     else
-        ask(holder, &(struct kv_request){.operation = KV_LEASE_RENEW, .lease = holder->lease});
+        renew(holder);
 }
 
 /* ---- Answers --------------------------------------------------------------------------------- */
@@ -149,6 +168,15 @@ static void act(void *context, void *data, uint64_t tag) {
 static void lose(struct sim_holder *holder) {
     check_over(holder->sim, holder->lease);
     holder->lease = 0;
+}
+
+static void count_renewal(struct sim_holder *holder, const struct sim_answer *answer) {
+    struct sim_result *result = &holder->sim->result;
+    uint64_t took_us = holder->sim->now_us - holder->renewing_since_us;
+    if (took_us > result->longest_renewal_us)
+        result->longest_renewal_us = took_us;
+    result->lapsed_count += answer->ttl_s == 0;
+    holder->renewing_since_us = 0;
 }
 
 /* A grant that was refused because the lease exists is one whose first answer was lost. */
@@ -160,6 +188,8 @@ static void take(void *context, uint64_t tag, const struct sim_answer *answer) {
     holder->node = answer->leader;
     if (answer->leader >= SIM_NODES_MAX || sim_random_percent(&holder->random, 20))
         holder->node = (size_t)sim_random_below(&holder->random, holder->sim->weather.node_count);
+    if (answer->status == STATUS_OK && holder->renewing_since_us != 0)
+        count_renewal(holder, answer);
     if (answer->status == STATUS_OK && is_timed && answer->ttl_s > 0)
         claim(holder, answer->ttl_s);
     else if (answer->status == STATUS_OK && holder->operation == KV_LEASE_RENEW)

@@ -1,5 +1,8 @@
 /* Clients that hold leases: they attach keys, renew, detach, let go. What a holder was told gives
- * it a claim: until then its keys must be there. */
+ * it a claim: until then its keys must be there.
+ *
+ * A patient holder acts like a program beside one node. It only renews its lease, at that node, and
+ * waits for each response for as long as a server lets it. */
 #ifndef PHALANX_SIM_HOLDER_H
 #define PHALANX_SIM_HOLDER_H
 
@@ -20,6 +23,7 @@ struct sim_holder {
     int64_t lease;     /* 0: none */
     uint64_t question; /* its number: answers to earlier ones come too late */
     uint64_t asked_us;
+    uint64_t renewing_since_us;  /* the first try of a patient holder's renewal; 0: none is open */
     enum kv_operation operation; /* asked for */
 };
 

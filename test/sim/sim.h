@@ -42,8 +42,11 @@ struct sim_result {
     uint64_t elapsed_us; /* simulated */
     size_t fault_count;
     size_t op_count;
-    size_t local_read_count; /* under a read lease */
-    size_t relayed_count;    /* messages that were taken from a relay */
+    size_t local_read_count;     /* under a read lease */
+    size_t relayed_count;        /* messages that were taken from a relay */
+    size_t closed_count;         /* broken links that a node has closed */
+    size_t lapsed_count;         /* leases that ended although a patient holder renewed them */
+    uint64_t longest_renewal_us; /* of a patient holder, with its retries */
     size_t install_count;
     size_t partial_count; /* starts with a partly applied entry that no node had finished */
     bool is_torn;      /* some revisions were never seen, and what came after them was not judged */

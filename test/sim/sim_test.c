@@ -137,6 +137,45 @@ static void messages_go_around_cut_links_while_nodes_restart(void **state) {
     assert_true(relayed_count > 100);
 }
 
+static void cut_links_under_patient_holders(struct sim_weather *weather) {
+    weather->fault_kinds = UINT64_C(1) << SIM_LINK;
+    weather->fault_gap_us = 4000000;
+    weather->storm_us = 26000000;
+    weather->election_ms = 4000;
+    weather->heartbeat_ms = 1000;
+    weather->has_own_timeouts = false;
+    weather->drift_percent = weather->loss_ppm = weather->straggler_ppm = 0;
+    weather->voter_count = weather->node_count;
+    weather->learner_count = weather->trader_count = 0;
+    weather->think_us = 500000;
+    weather->forwards_percent = 100;
+    weather->holder_count = SIM_HOLDERS_MAX;
+    weather->has_patient_holders = true;
+}
+
+/* The first fault may come before the first leader, so only the second one happens. */
+static void a_cut_link_costs_no_lease_of_a_client_that_waits_for_each_response(void **state) {
+    (void)state;
+    bool is_spared[64];
+    for (size_t i = 0; i < sizeof is_spared; i++)
+        is_spared[i] = i != 1;
+    size_t closed_count = 0;
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        struct sim_options options = {};
+        struct sim_result result;
+        options.seed = seed;
+        options.node_count = 3;
+        options.is_spared = is_spared;
+        options.direct = cut_links_under_patient_holders;
+        sim_run(&options, &result);
+        if (result.has_failed || result.lapsed_count > 0 || result.longest_renewal_us > 2500000)
+            fail_msg("seed %" PRIu64 ": %zu leases ended, a renewal took %" PRIu64 " ms. %s", seed,
+                     result.lapsed_count, result.longest_renewal_us / 1000, result.failure);
+        closed_count += result.closed_count;
+    }
+    assert_true(closed_count >= 5);
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(clusters_of_any_size_hold_their_promises),
@@ -148,6 +187,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(a_sole_node_finishes_a_partly_applied_entry_after_a_crash),
         cmocka_unit_test(no_copy_passes_for_a_move_in_a_healthy_cluster),
         cmocka_unit_test(messages_go_around_cut_links_while_nodes_restart),
+        cmocka_unit_test(a_cut_link_costs_no_lease_of_a_client_that_waits_for_each_response),
     };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);

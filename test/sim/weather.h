@@ -20,6 +20,7 @@ struct sim_weather {
     size_t key_count;
     size_t trader_count;
     size_t holder_count;
+    bool has_patient_holders; /* each stays at one node, and waits for every response (holder.h) */
     /* Steps and memtables are so small that deletes and revocations pause after each key, and are
      * flushed in the middle. */
     bool has_large_entries;
