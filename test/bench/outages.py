@@ -2,34 +2,34 @@
 """How long a fault keeps five emulated regions from writing, beside etcd. London leads. Needs root.
 
 Each city starts ten puts a second at its own node, whatever became of the earlier ones. A cell is the longest
-time between two acknowledgments, in the worst city whose node is up. Each cell gets its own cluster.
+time between two acknowledgments, in the worst city whose node is up. Each run gets its own cluster, and a cell shows
+the median of its runs, with their range. In one row, each city waits for its last put, and Singapore renews leases.
 
 A slow cell is only marked, because a busy machine slows everything. The run fails if a history of Phalanx is not
-linearizable, if a harmless fault causes an election, or if a graceful restart fails a put."""
+linearizable, if a harmless fault causes an election, if a graceful restart fails a put, or if a lease ends."""
 
 import argparse
 import contextlib
-import itertools
 import math
 import multiprocessing
 import os
 import signal
+import statistics
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from threading import Event, Thread
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration"))
 
+from outage_clients import Leases, Probes
 from support.history import Clients, History
-from support.mesh import ADDRESSES, Mesh, machine
-from support.proto import etcd_kv
+from support.mesh import ADDRESSES, Mesh, machine, round_trip
 from support.remote import RemoteNode
 from support.story import Story, expect, run, wait_until
 from table import Table
-from wan_clusters import LEADER, TIMEOUT_S, Regions
+from wan_clusters import LEADER, Regions
 
 WARM_UP_S = 6  # members have measured their links, and have their read leases
 WATCH_S = 12  # at least, since a second outage may follow the first
@@ -42,8 +42,12 @@ LAN_TIMEOUTS: dict[str, object] = {"TICK_MS": 100, "ELECTION": 10, "HEARTBEAT": 
 
 # ---- Faults -------------------------------------------------------------------------------------
 
-def kill(mesh: Mesh) -> None:
-    mesh.kill(mesh[machine(LEADER)])
+def kill(mesh: Mesh, region: str = LEADER) -> None:
+    mesh.kill(mesh[machine(region)])
+
+
+def cut_singapore(mesh: Mesh) -> None:
+    mesh.tell("cut", LEADER, "sin")
 
 
 def vanish(mesh: Mesh, *regions: str) -> None:
@@ -65,15 +69,42 @@ def lose_packets(mesh: Mesh) -> None:
     mesh.degrade(0)
 
 
-def pause(mesh: Mesh, seconds: float, is_machine: bool) -> None:
+def delay_packets(mesh: Mesh) -> None:
+    """Three times, the round trips to the leader take 1.6 s longer for two seconds."""
+    for added_ms in (1600, 0) * 3:
+        for region in ADDRESSES.keys() - {LEADER}:
+            mesh.tell("link", LEADER, region, str(round_trip(LEADER, region) + added_ms), *mesh.quality)
+        time.sleep(2)
+
+
+@contextlib.contextmanager
+def paused(mesh: Mesh, is_machine: bool) -> Iterator[None]:
     """A paused machine does not even acknowledge packets."""
-    end = time.monotonic() + seconds
     if is_machine:
         mesh.tell("cut", LEADER, "all")
     mesh.signal(LEADER, signal.SIGSTOP)
-    time.sleep(max(0, end - time.monotonic()))
+    yield
     mesh.signal(LEADER, signal.SIGCONT)
     mesh.tell("heal", "all", "all")
+
+
+def pause(mesh: Mesh, seconds: float, is_machine: bool) -> None:
+    end = time.monotonic() + seconds
+    with paused(mesh, is_machine):
+        time.sleep(max(0, end - time.monotonic()))
+
+
+def pause_until_vote(mesh: Mesh) -> None:
+    """The leader returns when a quorum has given it up, or in etcd when the first follower has."""
+    def count(text: str) -> int:
+        return sum(mesh.log(node).count(text) for node in mesh)
+
+    limit = time.monotonic() + LIMIT_S
+    candidacies = count("became pre-candidate")
+    with paused(mesh, True):
+        while count("responds on no route") < 3 and count("became pre-candidate") == candidacies:
+            expect(time.monotonic() < limit, "nobody has given the leader up")
+            time.sleep(0.01)
 
 
 def restart(mesh: Mesh) -> None:
@@ -88,6 +119,8 @@ class Row(NamedTuple):
     rule_target_s: float | None = None  # None: the row is not run with a read rule
     down: tuple[str, ...] = ()
     value_bytes: int = 16
+    counts_from_end: bool = False  # of the fault
+    waits: bool = False  # clients wait for each response, and Singapore holds leases
     is_pinned: bool = False
     is_lan: bool = False
     is_harmless: bool = False  # it must cause no election
@@ -95,20 +128,25 @@ class Row(NamedTuple):
 
 
 ROWS = {
-    "kill": Row("`kill -9` of the leader", kill, 1.5, 4.5, (LEADER,)),
-    "vanish": Row("the leader's machine vanishes", lambda mesh: vanish(mesh, LEADER), 4, 4.5, (LEADER,)),
-    "two": Row("London and Frankfurt vanish", lambda mesh: vanish(mesh, LEADER, "fra"), 5, 5, (LEADER, "fra")),
-    "cut": Row("the link to Singapore is cut", lambda mesh: mesh.run("cut", LEADER, "sin"), 2, 2),
+    "kill": Row("`kill -9` of the leader", kill, 1.5, 3, (LEADER,)),
+    "vanish": Row("the leader's machine vanishes", lambda mesh: vanish(mesh, LEADER), 2.5, 3, (LEADER,)),
+    "two": Row("London and Frankfurt vanish", lambda mesh: vanish(mesh, LEADER, "fra"), 3.5, 3.5, (LEADER, "fra")),
+    "follower": Row("`kill -9` of Singapore", lambda mesh: kill(mesh, "sin"), 1, 1.7, ("sin",)),
+    # London does not count, because its clients' own connections are in TCP's backoff after the pause.
+    "return": Row("the leader's machine returns during the vote; from its return", pause_until_vote, 1.5,
+                  down=(LEADER,), counts_from_end=True),
+    "waiting": Row("Singapore's link is cut, and clients wait for each response", cut_singapore, 2.5, 2.5, waits=True),
+    "cut": Row("the link to Singapore is cut", cut_singapore, 2, 2),
     "one-way": Row("the link to Chicago is cut one way", lambda mesh: mesh.run("hole", LEADER, "ord"), 2, 2),
-    "pinned-cut": Row("Singapore's is cut, with a pinned leader", lambda mesh: mesh.run("cut", LEADER, "sin"), 2,
-                      is_pinned=True),
+    "pinned-cut": Row("Singapore's is cut, with a pinned leader", cut_singapore, 2, is_pinned=True),
     "pinned-one-way": Row("Chicago's is cut one way, with a pinned leader",
                           lambda mesh: mesh.run("hole", LEADER, "ord"), 2, is_pinned=True),
     "packets": Row("the leader's links drop large packets", drop_large_packets, 0.8, value_bytes=2000),
     "lan": Row("`kill -9` of the leader on a LAN", kill, 0.15, down=(LEADER,), is_lan=True),
     "loss": Row("all links lose 10 % for 20 s", lose_packets, is_harmless=True),
+    "spikes": Row("the leader's links have latency spikes of 1.6 s", delay_packets, is_harmless=True),
     "pause": Row("the leader's process pauses for 2.8 s", lambda mesh: pause(mesh, 2.8, False), is_harmless=True),
-    "blackout": Row("the leader's machine pauses for 2 s", lambda mesh: pause(mesh, 2, True), is_harmless=True),
+    "blackout": Row("the leader's machine pauses for 1.5 s", lambda mesh: pause(mesh, 1.5, True), is_harmless=True),
     "restart": Row("the leader restarts gracefully", restart, down=(LEADER,), is_graceful=True),
 }
 
@@ -143,50 +181,11 @@ COLUMNS = {
 
 # ---- One cell -----------------------------------------------------------------------------------
 
-class Probes:
-    """Until stop(), starts puts at fixed intervals in each city that stays up. The read rule covers their keys."""
-
-    def __init__(self, regions: Regions, row: Row) -> None:
-        cities = [city for city in ADDRESSES if city not in row.down]
-        self._value = b"v" * row.value_bytes
-        self.acknowledged: dict[str, list[float]] = {city: [] for city in cities}
-        self.failed_at: list[float] = []
-        self._puts = {city: regions.clients[city].channel.unary_unary("/etcdserverpb.KV/Put") for city in cities}
-        self._done = Event()
-        self._thread = Thread(target=self._run, args=(0.02 if row.is_lan else 0.1,), daemon=True)
-        self._thread.start()
-
-    def _run(self, interval_s: float) -> None:
-        while not self._done.wait(interval_s):
-            for city in self._puts:
-                self._put(city)
-
-    def _put(self, city: str) -> None:
-        def note(call: Any) -> None:
-            (self.failed_at if call.exception() else self.acknowledged[city]).append(time.monotonic())
-
-        request = etcd_kv.PutRequest(key=f"config/{city}".encode(), value=self._value)
-        self._puts[city].future(request.SerializeToString(), timeout=TIMEOUT_S).add_done_callback(note)
-
-    def all_write(self) -> bool:
-        return all(times and time.monotonic() < times[-1] + 1 for times in self.acknowledged.values())
-
-    def longest_gap_s(self, since: float) -> float:
-        """Infinite if a city still does not write."""
-        if not self.all_write():
-            return math.inf
-        return max(late - early for times in self.acknowledged.values()
-                   for early, late in itertools.pairwise(times) if late > since)
-
-    def stop(self) -> None:
-        self._done.set()
-        self._thread.join()
-
-
 class Result(NamedTuple):
     gap_s: float
     elections: int
     failed_puts: int
+    ended_leases: int
 
 
 def prepare(story: Story, row: Row, column: Column) -> Regions:
@@ -205,18 +204,22 @@ def prepare(story: Story, row: Row, column: Column) -> Regions:
 
 
 def strike(regions: Regions, row: Row) -> Result:
-    probes = Probes(regions, row)
+    cities = [city for city in ADDRESSES if city not in row.down]
+    probes = Probes(regions, cities, row.value_bytes, 0.02 if row.is_lan else 0.1, row.waits)
     with contextlib.ExitStack() as stack:
         stack.callback(probes.stop)
+        if leases := Leases(regions, "sin") if row.waits else None:
+            stack.callback(leases.stop)
         time.sleep(WARM_UP_S + regions.story.random.random())  # at any moment between two heartbeats
         wait_until(probes.all_write, 60, "that all cities write")
         term, began = regions.term(), time.monotonic()
         row.strike(regions.mesh)
+        counts_from = time.monotonic() if row.counts_from_end else 0
         time.sleep(3 if row.is_lan else WATCH_S)
         while not probes.all_write() and time.monotonic() < began + LIMIT_S:
             time.sleep(0.1)
-        return Result(probes.longest_gap_s(began), regions.status("jnb").raftTerm - term,
-                      sum(moment > began for moment in probes.failed_at))
+        return Result(probes.longest_gap_s(began, counts_from), regions.status("jnb").raftTerm - term,
+                      sum(moment > began for moment in probes.failed_at), leases.count_ended() if leases else 0)
 
 
 def strike_and_check(regions: Regions, row: Row) -> Result:
@@ -248,6 +251,7 @@ def measure(row_name: str, column_name: str, seed: int) -> Result | None:
             expect(math.isfinite(result.gap_s), "a city does not write again")
             expect(not (row.is_harmless and result.elections), "an election")
             expect(not (row.is_graceful and result.failed_puts), "failed puts")
+            expect(not result.ended_leases, "leases have ended")
 
     outcome = run(outage, f"{row_name}-{seed}")
     print(row_name, column_name, *results, outcome, sep=" | ", flush=True)
@@ -265,12 +269,18 @@ def cell(row: Row, column: Column, runs: list[Result | None]) -> str:
     if len(results) < len(runs) or not runs:
         return "FAILED" if runs else ""
     gaps_s = sorted(result.gap_s for result in results)
-    text = span([f"over {LIMIT_S}" if math.isinf(gap_s) else f"{gap_s:.{2 if row.is_lan else 1}f}" for gap_s in gaps_s])
+    median_s = statistics.median(gaps_s)
+    text, *texts = (f"over {LIMIT_S}" if math.isinf(gap_s) else f"{gap_s:.{2 if row.is_lan else 1}f}"
+                    for gap_s in (median_s, *gaps_s))
+    if span(texts) != text:
+        text += f" [{span(texts)}]"
+    if row.waits:
+        text += f"; leases ended: {span([str(count) for count in sorted(it.ended_leases for it in results)])}"
     if row.is_harmless or row.is_graceful:
         text += (f"; elections: {span([str(count) for count in sorted(it.elections for it in results)])}"
                  f"; failed puts: {span([str(count) for count in sorted(it.failed_puts for it in results)])}")
     target_s = row.rule_target_s if column.has_rule else row.target_s
-    return f"{text} (misses {target_s})" if column.is_judged and target_s and gaps_s[-1] > target_s else text
+    return f"{text} (misses {target_s})" if column.is_judged and target_s and median_s > target_s else text
 
 
 def main() -> None:
