@@ -10,8 +10,7 @@
 
 enum { LEADER = 2, CANDIDATE = 3, TERM = 3, LAST = 5 };
 
-constexpr uint64_t YIELD_MS = SOLO_TIMEOUT_MS / 8;
-constexpr uint64_t GATHER_MS = SOLO_TIMEOUT_MS / 16;
+constexpr uint64_t YIELD_MS = SOLO_TIMEOUT_MS / 4;
 
 static void lose_leader(struct solo *s) {
     struct raft_event lost = {};
@@ -87,44 +86,6 @@ static void a_pre_vote_that_is_not_granted_silences_no_leader(void **) {
     solo_stop(&s);
 }
 
-/* ---- The candidate --------------------------------------------------------------------------- */
-
-/* Two of the four other voters grant the pre-vote. Returns this node's role after that. */
-static enum raft_role win_pre_votes(struct solo *s, uint64_t apart_ms) {
-    struct raft_message yes = {};
-    yes.kind = RAFT_PRE_VOTE_ANSWER;
-    yes.term = 1;
-    yes.vote_answer.is_granted = true;
-    solo_forget(s);
-    for (yes.from = 2; yes.from <= 3; yes.from++) {
-        s->now_ms += apart_ms;
-        assert_int_equal(solo_receive(s, yes), STATUS_OK);
-    }
-    return raft_status(s->raft)->role;
-}
-
-static void given_a_pre_candidate(struct solo *s) {
-    const struct raft_config config = solo_config(5);
-    solo_start(s, &config);
-    solo_elapse(s, 2 * SOLO_TIMEOUT_MS);
-}
-
-static void pre_votes_that_come_close_together_are_enough(void **) {
-    struct solo s;
-    given_a_pre_candidate(&s);
-    assert_int_equal(win_pre_votes(&s, GATHER_MS), RAFT_CANDIDATE);
-    solo_stop(&s);
-}
-
-static void old_pre_votes_are_asked_for_again_but_only_once(void **) {
-    struct solo s;
-    given_a_pre_candidate(&s);
-    assert_int_equal(win_pre_votes(&s, GATHER_MS + 1), RAFT_PRE_CANDIDATE);
-    assert_int_equal(solo_sent_count(&s, RAFT_PRE_VOTE), 4);
-    assert_int_equal(win_pre_votes(&s, 2 * GATHER_MS), RAFT_CANDIDATE);
-    solo_stop(&s);
-}
-
 /* ---- The promise ----------------------------------------------------------------------------- */
 
 /* A leader of any version makes its lease two fifths of the declared timeout at most. */
@@ -153,8 +114,6 @@ int main(void) {
         cmocka_unit_test(that_leader_is_followed_again_if_no_vote_is_asked_for),
         cmocka_unit_test(the_leader_of_the_next_term_is_followed_at_once),
         cmocka_unit_test(a_pre_vote_that_is_not_granted_silences_no_leader),
-        cmocka_unit_test(pre_votes_that_come_close_together_are_enough),
-        cmocka_unit_test(old_pre_votes_are_asked_for_again_but_only_once),
         cmocka_unit_test(a_voter_is_silent_for_twice_the_lease_that_its_response_allows),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);

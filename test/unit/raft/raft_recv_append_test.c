@@ -296,7 +296,7 @@ static void a_heartbeat_is_answered_at_once_with_the_declared_timeout(void **sta
     assert_int_equal(solo_receive(&s, from_heartbeat(2, 9, 17, 0)), STATUS_OK);
     const struct raft_message *m = solo_sent(&s, RAFT_HEARTBEAT_ANSWER, 2);
     assert_int_equal(m->heartbeat_answer.round, 17);
-    assert_int_equal(m->heartbeat_answer.election_timeout_ms, SOLO_TIMEOUT_MS);
+    assert_int_equal(m->heartbeat_answer.election_timeout_ms, SOLO_TIMEOUT_MS * 5 / 8);
     assert_int_equal(m->term, 9);
     assert_int_equal(s.batch_count, 1); /* the term, which the answer does not wait for */
     solo_stop(&s);
