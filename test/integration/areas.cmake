@@ -9,7 +9,7 @@ set(area_api "^(api|any_node|clients|examples|examples_protocol|folders|request_
 set(area_backup "backup|lineage|lost_cluster")
 # cmd/phalanx
 set(area_cli "^(cli|access|doctor|inspect|load|recipes)$|^cli_|undo|import|export")
-# src/raft, src/replica, src/peers, src/members, src/gossip, src/bootstrap, src/lifecycle
+# src/raft, src/replica, src/detour, src/peers, src/members, src/gossip, src/bootstrap, src/lifecycle
 set(area_cluster "^(any_node|bootstrap|catch_up|chaos|cli_cluster|cli_quorum|copies|detour|discovery|dns|failover|harmless_faults|identity|laptop|long_names|mesh|ok_to_stop|partition|pause|restart|rolling|shutdown|soak|strangers|wiped)$|member")
 # deploy, scripts, docs, cmd/server/settings
 set(area_deploy "^(deploy|deploy_.*|docs|etcd_flags|flakes|lint_selection|listeners|package|release|run|settings|statefulset|verify)$|chart|helm")
