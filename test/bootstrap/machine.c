@@ -113,7 +113,7 @@ static void note_reset(struct world *w, struct machine *m) {
     machine_identity(w, m)->found = 0;
 }
 
-enum status machine_step(struct world *w, struct machine *m, struct lifecycle_event event) {
+void machine_step(struct world *w, struct machine *m, struct lifecycle_event event) {
     event.now_ms = w->now_ms;
     event.unix_ms = machine_unix_ms(w, m);
     enum status status = lifecycle_step(m->l, &event);
@@ -121,7 +121,7 @@ enum status machine_step(struct world *w, struct machine *m, struct lifecycle_ev
     if (event.kind == LIFECYCLE_EVENT_STARTED && m->resets)
         note_reset(w, m);
     if (m->is_performing)
-        return status;
+        return;
     m->is_performing = true;
     take_ready(w, m);
     m->is_performing = false;
@@ -129,7 +129,6 @@ enum status machine_step(struct world *w, struct machine *m, struct lifecycle_ev
         check_reason(w, m);
         wake_in_time(w, m);
     }
-    return status;
 }
 
 static void step_kind(struct world *w, struct machine *m, enum lifecycle_event_kind kind) {

@@ -306,7 +306,7 @@ void machine_wipe(struct world *w, struct machine *m);
 /* Restart it with --reset-bootstrap. */
 void machine_reset(struct world *w, struct machine *m);
 void machine_handle(struct world *w, struct machine *m, const struct event *event);
-enum status machine_step(struct world *w, struct machine *m, struct lifecycle_event event);
+void machine_step(struct world *w, struct machine *m, struct lifecycle_event event);
 void machine_later(struct world *w, struct machine *m, enum event_kind kind, uint64_t delay_ms,
                    uint64_t number);
 void machine_take_identity(struct world *w, struct machine *m);
