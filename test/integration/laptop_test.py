@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """deploy/fly.sh with the awk of macOS and with BusyBox, against a flyctl that only keeps notes.
 
-`make containers` runs it against real servers. PHALANX_BASH names another bash, such as 3.2."""
+`make containers` runs it against real servers. PHALANX_BASH is the path of another bash, such as 3.2."""
 
 import os
 import subprocess
 
 from support import expect, main, test
+from support.fly import NEW_REGIONS, OLD_REGIONS, Fly, create_by_hand, is_update, kill_script
 from support.story import ROOT, require
 
 KEY = "5a" * 32
@@ -16,12 +17,14 @@ KEY = "5a" * 32
 FLY = r"""#!/bin/sh
 cd "$HOME"; touch secrets machines volumes; echo "$*" >>calls
 json() {
+    [ -s "$2" ] || { echo []; return; }
     echo [
-    while read -r id region; do
-        printf '    {\n        "%s": "%s",\n        "region": "%s",\n' "$1" "${id%%=*}" "$region"
+    while read -r id region name; do
+        printf '    {\n        "name": "%s",\n' "$name"
+        printf '        "%s": "%s",\n        "region": "%s",\n' "$1" "${id%%=*}" "$region"
         printf '        "host_status": "%s",\n' "$(grep -qsxF "$id" lost_hosts && echo unreachable || echo ok)"
         printf '        "state": "started"\n    },\n'
-    done
+    done <"$2"
     echo ]
 }
 [ "$1" != ssh ] || ! grep -qsx "$6" lost_hosts || exit 1
@@ -34,13 +37,14 @@ case $* in
     deploy*--only-machines*)
         ! grep -qsx "${11}" lost_hosts && echo "$8" >"image-${11}" &&
             case $8 in exits | crashes | isolates) [ "${12}" = --detach ] ;; esac ;;
-    "secrets list"*) json name <secrets ;;
+    "platform regions"*) printf '%s\n' fra iad lhr nrt sin sjc >regions; json code regions ;;
+    "secrets list"*) json name secrets ;;
     "secrets import"*) cat >>secrets ;;
     "storage create"*) printf 'AWS_ACCESS_KEY_ID=tid\nAWS_SECRET_ACCESS_KEY=a+b$c\n' >>secrets ;;
-    "volumes list"*) json id <volumes ;;
-    "volumes create"*) echo "vol $7" >>volumes ;;
-    "machine list"*) json id <machines ;;
-    "scale count"*) printf 'm1 ord\nm2 jnb\nm3 lhr\nm4 sin\nm5 fra\n' >machines ;;
+    "volumes list"*) json id volumes ;;
+    "volumes create"*) echo "vol-$7 $7 $3" >>volumes ;;
+    "machine list"*) json id machines ;;
+    "scale count"*) echo "m$(($(wc -l <machines) + 1)) $7" >>machines ;;
     *"phalanx status -all -o json"*) echo "{\"cluster\":\"$4.internal\",\"quorum\":3}"; cat secrets ;;
     *"phalanx status -o json"*) cat waiting ;;
     *"phalanx members"*) sed 's/ .*/ 00ff voter/' machines ;;
@@ -57,10 +61,11 @@ class Laptop:
     def __init__(self, story, tools=None):
         self.home = story.directory / f"home-{story.random.getrandbits(32)}"
         (self.home / "bin").mkdir(parents=True)
-        for name, program in (tools or {}).items():
+        for name, program in {"bash": os.environ.get("PHALANX_BASH") or require("bash"), **(tools or {})}.items():
             (self.home / "bin" / name).symlink_to(program)
         (self.home / "bin/fly").write_text(FLY)
         (self.home / "bin/fly").chmod(0o755)
+        self.path = f"{self.home}/bin:{os.environ['PATH']}"
         self.write(revision="2")
 
     def write(self, **files):
@@ -72,10 +77,8 @@ class Laptop:
 
     def run(self, *words):
         self.write(calls="")
-        return subprocess.run([os.environ.get("PHALANX_BASH", "bash"), ROOT / "deploy/fly.sh", *words],
-                              capture_output=True, text=True, timeout=300, check=False,
-                              env={"PATH": f"{self.home}/bin:{os.environ['PATH']}", "HOME": str(self.home),
-                                   "PHALANX_WAIT_S": "0"})
+        return subprocess.run([ROOT / "deploy/fly.sh", *words], capture_output=True, text=True, timeout=300,
+                              check=False, env={"PATH": self.path, "HOME": str(self.home), "PHALANX_WAIT_S": "0"})
 
     def succeed(self, *words):
         done = self.run(*words)
@@ -107,16 +110,29 @@ def deploy_update_and_restore(laptop):
     laptop.succeed("new", "--restore", saved)
 
 
+def move(story, laptop):
+    """Against the full stand-in, which knows the members' roles."""
+    fly = Fly(story)
+    fly.environment["PATH"] = laptop.path
+    create_by_hand(fly, OLD_REGIONS)
+    expect(kill_script(fly, fly.root, ["--regions", NEW_REGIONS, "--yes"], is_update))
+    fly.expect_regions(NEW_REGIONS)
+
+
 @test
 def runs_with_the_awk_of_macos(story):
-    deploy_update_and_restore(Laptop(story, {"awk": require("original-awk")}))
+    laptop = Laptop(story, {"awk": require("original-awk")})
+    deploy_update_and_restore(laptop)
+    move(story, laptop)
 
 
 @test
 def runs_with_busybox(story):
     busybox = require("busybox")
     applets = subprocess.run([busybox, "--list"], capture_output=True, text=True, check=True).stdout.split()
-    deploy_update_and_restore(Laptop(story, dict.fromkeys(set(applets) - {"bash"}, busybox)))
+    laptop = Laptop(story, dict.fromkeys(set(applets) - {"bash"}, busybox))
+    deploy_update_and_restore(laptop)
+    move(story, laptop)
 
 
 @test
