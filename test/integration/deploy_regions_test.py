@@ -133,6 +133,17 @@ def a_lost_machine_of_a_closed_region_is_replaced_in_an_open_one(story):
     fly.expect_regions("iad,fra,lhr,sin,fra")
 
 
+@test
+def a_sixth_machine_does_not_change_the_saved_regions(story):
+    """flyctl lists the machines in no particular order."""
+    fly = Fly(story)
+    create_by_hand(fly, NEW_REGIONS)
+    fly.shell(f"fly machine clone {fly.app.machines[0].id} --region nrt")
+    fly.app.machines.reverse()
+    run_until_update(fly, flags=())
+    expect(f"\nREGIONS={NEW_REGIONS}\n" in fly.saved_file.read_text(), fly.saved_file.read_text())
+
+
 # ---- Moves
 
 @test
