@@ -250,6 +250,17 @@ def a_move_destroys_only_what_it_has_replaced(story):
 
 
 @test
+def a_move_keeps_the_size_of_extended_volumes(story):
+    fly = in_the_old_regions(story)
+    for volume in fly.app.volumes:
+        fly.shell(f"fly volumes extend {volume.id} --size 10")
+    kill_after(fly, "machine clone")
+    run_until_update(fly)
+    expect_moved(fly)
+    expect([one.size_gb for one in fly.app.volumes] == [10] * 5, fly.app.volumes)
+
+
+@test
 def a_machine_on_a_lost_host_moves_first(story):
     fly = in_the_old_regions(story)
     lost = fly.machine_in("ord")
