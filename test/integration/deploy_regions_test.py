@@ -261,6 +261,19 @@ def a_move_keeps_the_size_of_extended_volumes(story):
 
 
 @test
+def the_clone_of_an_abandoned_move_is_reported(story):
+    fly = in_the_old_regions(story)
+    kill_after(fly, "machine clone")
+    clone = fly.machine_in("iad")
+    said = fly.script("--regions", "nrt,sjc,lhr,sin,fra", "--yes")
+    expect(f"machine {clone.id} is a learner" in said and clone in fly.app.machines, said)
+    [advice] = re.findall(r"(?m)^  (fly .*member remove.*)", said)
+    done = fly.shell(advice)
+    expect(done.returncode == 0, done)
+    fly.expect_regions("nrt,sjc,lhr,sin,fra")
+
+
+@test
 def a_machine_on_a_lost_host_moves_first(story):
     fly = in_the_old_regions(story)
     lost = fly.machine_in("ord")
