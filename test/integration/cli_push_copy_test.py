@@ -72,6 +72,20 @@ def accepts_an_archive_even_with_a_committed_file_that_a_rule_matches(story):
 
 
 @test
+def an_image_does_not_pass_for_an_archive(story):
+    """Its layers have whole seconds, and a pipeline may write the secret in the second of the checkout."""
+    sh, image = start(story)
+    write(image, {"app/.gitignore": "*.env\n", "app/conf/a": "1", "app/conf/prod.env": "secret"})
+    for path in image.rglob("*"):
+        os.utime(path, (1_700_000_000, 1_700_000_000))
+    os.utime(image, (1_700_000_005, 1_700_000_005))
+    for folder in "app", "app/conf":
+        sh.fails(ERROR, "push", str(image / folder), "app", says=["prod.env is ignored by git"])
+    os.utime(image, (1_700_000_005.5, 1_700_000_005.5))  # as if tar had made `app` here
+    sh.ok("push", str(image / "app"), "app")
+
+
+@test
 def reads_the_rules_as_git_does(story):
     sh, copy = start(story)
     write(copy, dict.fromkeys(["kept", "a", "b/a", "b/c/a", "b/c/d.key", "e f", "#g"], "1"))
