@@ -144,23 +144,34 @@ def colleagues_push_in_turn_and_roll_back(story):
 
 
 @test
-def a_push_asks_where_the_history_cannot_tell(story):
+def a_push_does_not_restore_a_hidden_value_of_its_user(story):
     team = Team(story)
     ci, bob = invite_writers(team, "ci", "bob")
-    expect(push(ci, story, PASSWORD="leaked", KILL="on", A="1", B="1")[0] == OK)
+    expect(push(ci, story, PASSWORD="leaked", A="1")[0] == OK)
     write(bob, "put app/prod/PASSWORD rotated")
     team.root.ok("hide", "app/prod/PASSWORD")
     for guess in "leaked", "other":
         expect_refusal(push(ci, story, PASSWORD=guess), '"app/prod/PASSWORD" may go back', "hidden")
     expect(push(ci, story, PASSWORD="rotated", A="2")[0] == OK)
 
-    write(bob, "put app/prod/KILL off")
-    write(bob, "put app/prod/NEW 1")
-    write(bob, "put app/prod/A 3", "put app/prod/B 3")
+
+@test
+def colleagues_push_in_turn_after_a_compaction(story):
+    team = Team(story)
+    ann, bob = invite_writers(team, "ann", "bob")
+    for person, files in (ann, {"A": "1", "B": "1"}), (bob, {"A": "2", "B": "1"}):
+        expect(push(person, story, **files)[0] == OK)
+    write(bob, "put app/prod/MAINTENANCE yes")
     team.root.ok("compact", "now")
-    expect_refusal(push(ci, story, KILL="on"), '"app/prod/KILL" may go back', "compacted")
-    expect_refusal(push(ci, story, "-delete", PASSWORD="rotated", KILL="off", A="3", B="3"), '"app/prod/NEW" would go')
-    expect(push(ci, story, KILL="off", NEW="2", A="4", B="3")[0] == OK, "NEW had no value before, and B is as Bob's A")
+    result = push(ann, story, A="3", B="1")
+    expect(result[0] == OK and "replaced what the user bob has changed" in result[1], result)
+    expect_refusal(push(ann, story, "-delete", A="3", B="1"), '"app/prod/MAINTENANCE" would go back')
+
+    story.say("the recent change still counts, but not for a new user, from whom it is hidden")
+    expect_refusal(push(bob, story, A="2"), '"app/prod/A" would go back')
+    (ci,) = invite_writers(team, "ci")
+    result = push(ci, story, A="4", B="1")
+    expect(result[0] == OK, result)
 
 
 @test

@@ -8,7 +8,7 @@
 
 #include "phalanx/config/push/authors.h"
 
-/* CLI_EXIT_PRECONDITION: stderr names the keys that would revert, or whose history cannot tell.
+/* CLI_EXIT_PRECONDITION: stderr names the keys that would revert, or whose old values are hidden.
  * Otherwise it fails as cli_caller_kv(). It sends nothing if `authors` is empty. */
 enum cli_exit push_reverts_refuse(const struct push_authors *authors, struct cli_changes *changes,
                                   struct cli_caller *caller, const struct cli_flags *flags);
