@@ -10,8 +10,9 @@ RESULTS = Path("scripts/verify_results.txt")
 FOLDERS = ["cmd", "proto", "src", "test", "third_party/civetweb_hooks", "third_party/cmocka_compat"]
 
 # These choose the checks, the compiler's flags and the headers of others, so they affect every file.
-SETTINGS = [".clang-tidy", "CMakeLists.txt", "cmake/flags.cmake", "scripts/lint.py", "scripts/lint/exempt.txt",
-            "third_party/fetch.sh"]
+SETTINGS = [".clang-tidy", "CMakeLists.txt", "cmake/flags.cmake", "cmake/room.cmake", "scripts/lint.py",
+            "scripts/lint/exempt.txt", "scripts/lint_selection.py", "third_party/CMakeLists.txt",
+            "third_party/fetch.sh", "third_party/libraries.cmake"]
 
 
 class Sources:
@@ -20,6 +21,9 @@ class Sources:
     def __init__(self) -> None:
         paths = [path for top in FOLDERS for path in Path(top).rglob("*") if path.is_file()]
         self.protos = [str(path) for path in paths if path.suffix == ".proto"]
+        # A macro that one folder defines can also apply to the sources of others.
+        self.macros = sorted(str(path) for path in paths if path.name.endswith(("CMakeLists.txt", ".cmake"))
+                             and "compile_definitions" in path.read_text())
         self.by_name: dict[str, list[str]] = defaultdict(list)
         for path in paths:
             for start in range(len(path.parts)):
@@ -40,7 +44,7 @@ class Sources:
             new = self.included_by(pending.pop()) - found
             found |= new
             pending += new
-        return [file, *sorted(found - {file}), *SETTINGS]
+        return [file, *sorted(found - {file}), *SETTINGS, *self.macros]
 
 
 def fingerprint(files: list[str]) -> str:

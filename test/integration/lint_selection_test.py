@@ -19,6 +19,8 @@ FILES = {
     "src/rpc/codec.c": '#include "phalanx/v1/kv.upb.h"\n',
     "test/sim/world.h": "",
     "test/sim/main.c": '#include "world.h"\n',
+    "test/sim/CMakeLists.txt": "add_executable(sim main.c)\n",
+    "test/planted/variants.cmake": "target_compile_definitions(kv_plants PRIVATE PHALANX_PLANTS)\n",
     "proto/phalanx/v1/kv.proto": "",
     "docs/use.md": "",
 } | dict.fromkeys(SETTINGS, "")
@@ -57,6 +59,8 @@ class Selection(unittest.TestCase):
                                   ("src/base/low.h", {"src/base/low.h", "src/kv/kv.h", "src/kv/kv.c"}),
                                   ("test/sim/world.h", {"test/sim/world.h", "test/sim/main.c"}),
                                   ("proto/phalanx/v1/kv.proto", {"src/rpc/codec.c"}),
+                                  ("test/sim/CMakeLists.txt", set()),
+                                  ("test/planted/variants.cmake", C_FILES),
                                   (".clang-tidy", C_FILES)):
             with self.subTest(changed):
                 append(changed)
