@@ -14,7 +14,7 @@ from support.story import ROOT
 CHAOS = str(ROOT / "scripts/chaos.sh")
 
 # Stands in for the fly command: tells its arguments to the test, which does what they say.
-FLY = """#!/usr/bin/python3
+FLY = """#!/usr/bin/env python3
 import socket, sys
 with socket.create_connection(("127.0.0.1", {port}), timeout=600) as test:
     test.sendall(" ".join(sys.argv[1:]).encode() + b"\\n")

@@ -5,6 +5,7 @@ import collections
 import os
 import shutil
 import subprocess
+import sys
 
 from support import expect, main, test
 from support.story import ROOT, require
@@ -15,7 +16,7 @@ REAL_FILES = ("Makefile", ".gitignore", "scripts/flakes.py", "scripts/flakes_sel
 
 # Each target records its name in build/built, and each case in build/ran.
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(small NONE)
 enable_testing()
 foreach(target phalanx-server phalanx phalanx-history phalanx-load phalanx-mesh planted)
@@ -25,7 +26,7 @@ file(GLOB_RECURSE files RELATIVE ${CMAKE_SOURCE_DIR}/test test/*_test.py test/*_
 foreach(file IN LISTS files)
   cmake_path(REMOVE_EXTENSION file OUTPUT_VARIABLE name)
   if(file MATCHES "py$")
-    set(command /usr/bin/python3 -B ${CMAKE_SOURCE_DIR}/test/${file})
+    set(command python3 -B ${CMAKE_SOURCE_DIR}/test/${file})
   else()
     cmake_path(GET file STEM stem)
     set(name unit/${stem})
@@ -79,6 +80,7 @@ class Checkout:
     def __init__(self, story):
         self.root = story.directory / "a checkout"
         self.environment = {"PATH": os.environ["PATH"], "TMPDIR": story.directory,
+                            "PYTHONPYCACHEPREFIX": sys.pycache_prefix or "",
                             "PHALANX_SERVER": require("true"), "PHALANX_CLI": require("true")}
         for path in REAL_FILES:
             self.write(path, "")
