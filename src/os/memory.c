@@ -24,3 +24,16 @@ uint64_t memory_limit_bytes(const char *root) {
         least(machine > 0 ? machine : UNKNOWN_BYTES, cgroup_limit(root, "memory", read_limit));
     return bytes > 0 ? bytes : UNKNOWN_BYTES;
 }
+
+/* The later folders are ancestors, which also count the kills in other services. */
+static void read_first_kill_count(void *context, const char *folder) {
+    uint64_t *count = context;
+    if (*count == UINT64_MAX)
+        *count = cgroup_counter(folder, "memory.events", "oom_kill");
+}
+
+uint64_t memory_kill_count(const char *root) {
+    uint64_t count = UINT64_MAX;
+    cgroup_each(root, "memory", read_first_kill_count, &count);
+    return count != UINT64_MAX ? count : 0;
+}

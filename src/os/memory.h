@@ -8,4 +8,8 @@
  * (versions 1 and 2). `root` is put before /proc and /sys: empty except in tests. Never 0. */
 uint64_t memory_limit_bytes(const char *root);
 
+/* How many processes the kernel has killed for lack of memory in this process's own control group,
+ * and in those below it. Only version 2 counts, as for systemd's OOMPolicy. */
+uint64_t memory_kill_count(const char *root);
+
 #endif
