@@ -95,8 +95,10 @@ void cli_shell_on_interruption(void (*clean_up)(void *context), void *context) {
 
 /* A shell exits with 126 or 127 if it cannot start a program. */
 static enum cli_shell_end failure_of(int status) {
+    if (status == 126 || status == 127)
+        return CLI_SHELL_NOT_STARTED;
     bool was_killed = status == 128 + SIGKILL || status == 128 + SIGTERM;
-    return status == 126 || status == 127 || was_killed ? CLI_SHELL_UNFINISHED : CLI_SHELL_FAILED;
+    return was_killed ? CLI_SHELL_UNFINISHED : CLI_SHELL_FAILED;
 }
 
 static enum cli_shell_end wait_for(const struct cli_shell *shell, struct cli_job *job,
@@ -158,7 +160,7 @@ enum cli_shell_end cli_shell_run(const struct cli_shell *shell) {
     struct cli_job *job =
         cli_capture_open(&capture, shell->ret_tail) ? start(shell, &capture) : NULL;
     enum cli_shell_end end = job ? wait_for(shell, job, &capture, &failure)
-                                 : FAILURE(&failure, CLI_SHELL_UNFINISHED, "%s", strerror(errno));
+                                 : FAILURE(&failure, CLI_SHELL_NOT_STARTED, "%s", strerror(errno));
     cli_capture_close(&capture);
     if (failure.text[0] != '\0')
         cli_error("%s: %s: %s", shell->name, shell->command, failure.text);

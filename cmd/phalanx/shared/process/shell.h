@@ -17,7 +17,8 @@ struct cli_shell {
 enum cli_shell_end {
     CLI_SHELL_SUCCEEDED,
     CLI_SHELL_FAILED,
-    CLI_SHELL_UNFINISHED, /* it could not start, timed out, or was killed */
+    CLI_SHELL_NOT_STARTED,
+    CLI_SHELL_UNFINISHED, /* it timed out, or was killed */
 };
 
 /* Defers interruptions, and waits for the command. */
