@@ -247,6 +247,24 @@ def a_setting_works_only_for_root_or_on_another_host(story):
 
 
 @test
+def a_line_that_systemd_drops_fails_the_unit_but_other_failures_are_retried(story):
+    [host] = installed_hosts(story, count=1)
+    show_pid = "systemctl show --value -p MainPID phalanx"
+    host.run(f"mv {SETTINGS} good.env; systemctl start phalanx; systemctl reload phalanx")
+    host.run(f"cp good.env {SETTINGS}; systemctl restart phalanx; systemctl reload phalanx")
+    host.run(f'echo "export BACKUP_KEY=$(phalanx keygen)" >>{SETTINGS}; ! systemctl reload phalanx')
+    wait_for_journal(host, r"line \d+: systemd ignores this line")
+    host.run("systemctl is-active phalanx")
+    expect("control process exited" in host.run("! systemctl restart phalanx 2>&1"))
+    wait_until(lambda: host.run("systemctl is-active phalanx || true") == "failed\n", 60, "the end of the restarts")
+    host.run(f"sed -i '$s/^export //' {SETTINGS}; systemctl start phalanx")
+    for _ in range(2):
+        killed = host.run(show_pid)
+        host.run("systemctl kill -s KILL phalanx")
+        wait_until(lambda killed=killed: host.run(show_pid) not in (killed, "0\n"), 60, "a restart")
+
+
+@test
 def a_majority_is_rolled_back(story):
     hosts = configured_hosts(story)
     start(hosts)
