@@ -30,7 +30,7 @@ install(FILES README.md CHANGELOG.md SECURITY.md LICENSE deploy/phalanx.env thir
   DESTINATION share/doc/phalanx)
 install(DIRECTORY docs DESTINATION share/doc/phalanx
   FILES_MATCHING PATTERN *.md PATTERN *.png PATTERN client.py PATTERN client.js
-  PATTERN main.go PATTERN go.mod PATTERN go.sum
+  PATTERN main.go PATTERN go.mod PATTERN go.sum PATTERN jobs.js PATTERN confirm-reload
   PATTERN internals EXCLUDE PATTERN docs/examples/*/phalanx EXCLUDE PATTERN node_modules EXCLUDE)
 install(SCRIPT cmake/unlink_sources.cmake)
 

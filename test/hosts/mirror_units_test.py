@@ -3,22 +3,13 @@
 Each case judges by what the hosts serve. node-1 also runs Phalanx and the pipeline. A boot stops the services, and then
 starts multi-user.target, so systemd orders them in one transaction."""
 
-import shutil
-
 import manual
 from support import expect, main, test
-from support.pages import blocks
-from support.story import CLI, ROOT, SERVER, require, wait_until
-from systemd_host import start_hosts
+from support.story import ROOT, require, wait_until
+from use_page import AS_ROOT, GUIDE, hosts_with_a_cluster
 
-GUIDE = blocks(ROOT / "docs/use.md")
-# The administrator's contexts are on no other machine.
-AS_ROOT = "export HOME=/tmp PHALANX_ADDR=10.0.0.1:9000 PHALANX_CLUSTER_KEY_FILE=/srv/cluster.key\n"
-START_CLUSTER = """(umask 077 && phalanx keygen >cluster.key)
-systemd-run -u phalanx -E NODE_ID=a -E DATA_DIR=/srv/data -E GRPC_ADDR=10.0.0.1:9000 \
-  -E CLUSTER_KEY_FILE=/srv/cluster.key phalanx-server
-git init -q repo; git -C repo config user.name ci; git -C repo config user.email ci@example.com
-"""
+CREATE_REPOSITORY = "git init -q repo; git -C repo config user.name ci; git -C repo config user.email ci@example.com"
+SCRIPT = "docs/examples/confirm-reload"
 TAKEN_PORT = 81
 TAKE_PORT = f"""systemd-run -u squatter socat TCP-LISTEN:{TAKEN_PORT},fork /dev/null
 until ss -Htln sport = {TAKEN_PORT} | grep -q .; do sleep 0.1; done"""
@@ -67,15 +58,13 @@ class Fleet:
         for program in service, "socat":
             require(program)
         self.service, self.shared = service, story.directory / "shared"
-        self.shared.mkdir()
-        for program in CLI, SERVER:
-            shutil.copy(program, self.shared)
-        hosts = start_hosts(story, 3 + spare_count, self.shared)
+        hosts = hosts_with_a_cluster(story, 3 + spare_count, self.shared)
         self.hosts, self.spares, self.first = hosts[:3], hosts[3:], hosts[0]
         for host in hosts:
-            host.run(f"ln -sf /srv/phalanx /srv/phalanx-server /usr/bin; {FINISH_BOOT}; {distribution}")
-        self.first.run(START_CLUSTER)
-        users = "".join(text for _, _, text in GUIDE if "phalanx user add" in text or "phalanx invite ci" in text)
+            host.run(f"{FINISH_BOOT}; {distribution}")
+            host.run(f"install -D -m 644 /dev/stdin /usr/share/doc/phalanx/{SCRIPT}", (ROOT / SCRIPT).read_text())
+        self.first.run(CREATE_REPOSITORY)
+        users = next(text for _, _, text in GUIDE if "phalanx invite ci" in text)
         self.first.run(AS_ROOT + users + self.printed("Roll out to nginx or HAProxy"))
         self.first.run(self.printed("The pipeline"))
         self.pipeline = self.adapted(next(text for _, name, text in GUIDE if name == "deploy.sh"))
@@ -93,10 +82,9 @@ class Fleet:
         return self.adapted(manual.blocks(heading)[0])
 
     def install(self, host):
-        for language, path, text in GUIDE:
+        for _, path, text in GUIDE:
             if path.startswith("/"):
-                content = self.adapted(text) if language == "ini" else text
-                host.run(f"install -D -m 644 /dev/stdin {self.adapted(path)}", content)
+                host.run(f"install -D -m 644 /dev/stdin {self.adapted(path)}", self.adapted(text))
         host.run(self.printed("systemd units"))
 
     def commit(self, color, **changes):
@@ -114,18 +102,19 @@ class Fleet:
     def output(self):
         return (self.shared / "deploy.log").read_text()
 
-    def expect_end(self, color, *errors, hosts=None):
-        """The pipeline fails with these errors, or else succeeds. By then, these hosts or all serve this color."""
+    def expect_verdict(self, *errors):
+        """The pipeline fails with these errors, or else succeeds."""
         path = self.shared / "status"
         status = wait_until(lambda: path.exists() and path.read_text(), 360, "the end of the pipeline")
         said = self.output()
         expect((int(status) != 0) == bool(errors) and all(error in said for error in errors), status, errors, said)
-        served = [self.served(host) for host in hosts or self.hosts]
-        expect(set(served) == {color}, served, said)
 
     def deploy(self, color, *errors, hosts=None):
+        """At the end of the pipeline, these hosts or all serve this color."""
         self.start_pipeline()
-        self.expect_end(color, *errors, hosts=hosts)
+        self.expect_verdict(*errors)
+        served = [self.served(host) for host in hosts or self.hosts]
+        expect(set(served) == {color}, served, self.output())
 
     def stop_at_first_host(self, color, *errors):
         self.deploy(color, *errors)
@@ -315,31 +304,8 @@ def a_stopped_service_fails_the_job_but_holds_nobody_back(story):
     expect(fleet.served(last) == "green", "after a boot without a cluster")
 
 
-SHOP = """#!/bin/sh
-exec socat TCP-LISTEN:$PORT,fork,reuseaddr SYSTEM:'sed -n /^.$/q; echo HTTP/1.0 200 OK; echo; echo $DB_PASSWORD'
-"""
-
-
-@test
-def the_unit_of_run_follows_a_new_password_and_starts_without_a_cluster(story):
-    host = Fleet(story).first
-    host.run(AS_ROOT + "phalanx put shop/prod/settings/PORT 8100; phalanx put shop/prod/secrets/DB_PASSWORD old\n" +
-             manual.blocks("Restart programs one host at a time")[0])
-    host.run("install -D /dev/stdin /usr/local/bin/shop", SHOP)
-    host.run("useradd -m shop; su shop -c 'phalanx context save shop' <invitation.env; systemctl enable --now shop")
-
-    def wait_for(password):
-        wait_until(lambda: host.run("curl -s localhost:8100 || true") == f"{password}\n", 60, password)
-
-    wait_for("old")
-    host.run(AS_ROOT + "phalanx put vault/DB_PASSWORD new; phalanx cp vault shop/prod/secrets -wait 2m")
-    wait_for("new")
-    host.run("systemctl stop phalanx; systemctl restart shop")
-    wait_for("new")
-
-
 def a_boot_ends_with_the_last_good_files(fleet):
-    """The host first loses power during a check, and later meets the same files again at its boot."""
+    """The host first loses power during a check, which stops the rollout. Its boot meets the same fault again."""
     last = fleet.hosts.pop()
     last.run(TAKE_PORT)
     hold = fleet.hold_reloads(last)
@@ -349,7 +315,10 @@ def a_boot_ends_with_the_last_good_files(fleet):
     last.run("systemctl kill -s STOP mirror; systemctl kill -s KILL mirror; systemctl stop mirror")
     hold.unlink()
     fleet.shut_down(last)
-    fleet.expect_end("green", "node-3: vanished")
+    fleet.expect_verdict("node-3: vanished")
+    fleet.pipeline = fleet.pipeline.replace(",node-3", "")
+    fleet.commit("yellow", port=TAKEN_PORT)
+    fleet.deploy("yellow")
     last.run(f"grep -rq 'green' /etc/{fleet.service}")
     fleet.boot(last)
     fleet.wait_for_alert("Address already in use")

@@ -187,7 +187,9 @@ def grpc_js_works_by_the_proto_files(story):
 def etcd3_for_node_works_while_nodes_die(story):
     modules = from_npm(story)
     environment = {"NODE_PATH": modules, "PHALANX_ADDR": ""}  # the page must set the address itself
-    Session(story, {"etcd3": require("node")}, environment).run(ROOT / "docs/use.md")
+    session = Session(story, {"etcd3": require("node")}, environment)
+    shutil.copy(ROOT / "docs/examples/jobs.js", session.directory)
+    session.run(ROOT / "docs/use.md")
     cluster = story.cluster(3, **STEADY).start()
     client = subprocess.Popen(
         [*DIE_WITH_THE_TEST, "node", str(ROOT / "test/integration/support/etcd3.js"),
