@@ -6,11 +6,12 @@
 #   run.sh systemd                          the variations of docs/install.md, and key rotations
 #   run.sh mistakes                         the same hosts, with a new operator's mistakes
 #   run.sh mirror_units                     the units of docs/use.md, with nginx
+#   run.sh rollout                          its unit of `run`, with gunicorn, HAProxy and PostgreSQL
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-if [[ ! ${1:-} =~ ^(file_systems|life|systemd|mistakes|mirror_units)$ ]] || [ "$(id -u)" -ne 0 ]; then
-    echo "usage, as root: $0 file_systems|life|systemd|mistakes|mirror_units [CASE...]" >&2
+if [[ ! ${1:-} =~ ^(file_systems|life|systemd|mistakes|mirror_units|rollout)$ ]] || [ "$(id -u)" -ne 0 ]; then
+    echo "usage, as root: $0 file_systems|life|systemd|mistakes|mirror_units|rollout [CASE...]" >&2
     exit 2
 fi
 export PYTHONPATH=test/integration:test/containers PYTHONDONTWRITEBYTECODE=1
