@@ -57,11 +57,11 @@ static void hidden_prefixes_do_not_leave_the_node(void **state) {
     assert_null(memmem(bytes, encode(), "secret/", 7));
 }
 
-static void a_truncated_one_is_refused_unless_only_its_users_are_missing(void **state) {
+static void a_truncated_one_is_refused(void **state) {
     (void)state;
     size_t whole_len = encode();
     for (size_t len = 0; len < whole_len; len++)
-        assert_int_equal(decode(len, 0), len == whole_len - sizeof "ann");
+        assert_false(decode(len, 0));
 }
 
 static void keeps_the_newest_of_too_many_and_says_so(void **state) {
@@ -86,7 +86,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(arrives_in_the_time_of_the_receiver, fill),
         cmocka_unit_test_setup(hidden_prefixes_do_not_leave_the_node, fill),
-        cmocka_unit_test_setup(a_truncated_one_is_refused_unless_only_its_users_are_missing, fill),
+        cmocka_unit_test_setup(a_truncated_one_is_refused, fill),
         cmocka_unit_test_setup(keeps_the_newest_of_too_many_and_says_so, fill),
         cmocka_unit_test_setup(changes_stay_in_order_when_the_clock_is_set_back, fill),
     };
