@@ -18,7 +18,8 @@
  *           suspect and the relay's probes are answered.
  *   BROKEN  The link still delivered nothing at the next probe. The probes say so, and the peer
  *           then suspects the link too, because it may have failed in one direction only. If
- *           requests may wait on the link and could go another way, this node closes it.
+ *           the link stays quiet for longer than a latency spike, and requests may wait on it that
+ *           could go another way, this node closes it.
  *   CLOSED  As BROKEN, but there is no connection.
  *
  * Only a response to a probe makes a route. So there is none through or to a member that does not
@@ -72,11 +73,11 @@ enum detour_link_state { DETOUR_GOOD, DETOUR_PINGED, DETOUR_BROKEN, DETOUR_CLOSE
 /* This node's own connections to a peer. Here and below, moments are 0 if there was none. */
 struct detour_link {
     enum detour_link_state state;
-    bool has_requests; /* clients' requests were forwarded on it */
     uint64_t trip_ms;
     uint64_t heard_at_ms;
-    uint64_t pinged_at_ms;     /* the first ping without a pong */
-    uint64_t complained_at_ms; /* the peer's last probe that called the link broken */
+    uint64_t pinged_at_ms;       /* the first ping without a pong */
+    uint64_t complained_at_ms;   /* the peer's last probe that called the link broken */
+    uint64_t requests_end_at_ms; /* the requests that were forwarded on it time out by then */
 };
 
 /* The way to a peer through a relay. */
