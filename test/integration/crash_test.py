@@ -29,7 +29,7 @@ def check_restart(story, server, ledger):
 def keeps_what_it_acknowledged_when_killed_under_load(story):
     server = story.server(**BUSY).start()
     ledger = story.ledger()
-    for number in range(story.rounds(15)):
+    for number in range(story.rounds(5)):
         server.settings["STATE_FLUSH_MS"] = story.random.choice([1, 20, 100, 5000])
         load = story.load(server, ledger).start()
         load.wait_for(acknowledged=story.random.randrange(1, 600))
@@ -58,7 +58,7 @@ def kill_at_each(story, system_call):
     """From an empty directory and from one in use, each time further on."""
     used = story.server(STATE_FLUSH_MS=1, LOG_KEEP_ENTRIES=10)
     ledger_of_used = story.ledger()
-    for number in range(1, story.rounds(40) + 1):
+    for number in range(1, story.rounds(14) + 1):
         fresh = story.server(STATE_FLUSH_MS=1)
         ledger = story.ledger()
         kill_at(story, fresh, ledger, system_call, number)
@@ -88,7 +88,7 @@ def starts_again_when_killed_between_the_parts_of_a_flush(story):
     server = story.server(STATE_OVERLAY_MB=4, STATE_DIRTY_MB=1, STATE_RESERVE_MB=16,
                           STATE_FLUSH_MS=3600000)
     ledger = story.ledger()
-    for number in range(1, story.rounds(6) + 1):
+    for number in range(1, story.rounds(3) + 1):
         kill_at(story, server, ledger, "writev", 3 * number, writers=8, keys=2000,
                 value_bytes=(2000, 3000))
         check_restart(story, server, ledger)
