@@ -218,7 +218,7 @@ static void an_early_pre_vote_is_dropped_when_the_leader_is_heard(void **state) 
     assert_false(is_early_pre_vote_granted(5, true));
 }
 
-/* A voter that has promised a lease still waits for it, so it ignores this node's first pre-votes. */
+/* A voter that has promised a lease waits for it, and ignores this node's first pre-votes. */
 static void a_voter_with_the_longer_log_campaigns_again_when_the_others_may_vote(void **state) {
     (void)state;
     struct solo s;
