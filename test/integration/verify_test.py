@@ -217,8 +217,9 @@ def the_oldest_rows_take_turns_for_half_an_hour(story):
 @test
 def full_selects_the_long_form_of_a_row(story):
     checkout, action = Checkout(story), 'echo "$2" >>build/made'
-    expect(checkout.verify("asan", "mesh", ACTION=action) == (0, ["asan-unit", "mesh", "PERCENT=10"]))
-    expect(checkout.verify("asan", "mesh", ACTION=action, FULL="1") == (0, ["asan", "mesh"]))
+    expect(checkout.verify("asan", "harmless-faults", ACTION=action)
+           == (0, ["asan-unit", "harmless-faults", "PERCENT=10"]))
+    expect(checkout.verify("asan", "harmless-faults", ACTION=action, FULL="1") == (0, ["asan", "harmless-faults"]))
 
 
 @test
