@@ -7,7 +7,9 @@ import subprocess
 import urllib.request
 
 from support import expect, main, test
-from support.pages import PAGES, PYTHON, Session, has_commands
+from support.backup import Clock
+from support.pages import INDEX, PAGES, PYTHON, Session, has_commands
+from support.readme import Shop, example
 from support.story import CLI, ROOT, SERVER
 
 GUIDES = [*PAGES, *(ROOT / name for name in ("CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md",
@@ -36,6 +38,60 @@ def add_test(page):
 
 for each in filter(has_commands, PAGES):
     add_test(each)
+
+
+@test
+def the_readmes_jobs_run_on_the_first_node(story):
+    session = Session(story)
+    session.run(INDEX)
+    session.run_block("phalanx put greeting hello\n")  # as `make run` does
+    *jobs, service = example("jobs").splitlines(keepends=True)
+    status, output = session.command("(set -e\n" + "".join(jobs) + ")\n")
+    expect(status == 0 and "color = blue\n" in output and "working alone\n" in output, output)
+
+    port = session.here(":8180")[1:]
+    session.run_block(service.replace(" 8180\n", f" {port} >web.log 2>&1 &\n"))
+    session.run_block("until curl -fs $(phalanx get services/web/a)/app.conf; do sleep 0.2; done; kill $!; wait\n")
+
+    session.run_block("export VISUAL='sed -i s/blue/green/'\n")
+    session.run_console(example("browse"))
+
+
+@test
+def the_readmes_rollback_keeps_a_new_password(story):
+    clock = Clock(story)
+    clock.shift(-2 * 3600)  # the example goes back by one hour
+    shop = Shop(story, **clock.settings)
+    clock.shift(0)
+    invite, log, *rollback = Shop.steps("rollback")
+    shop.run(invite)
+    shop.start_host("web-1", "phalanx run shop/prod/settings shop/prod/secrets -check true -- ./shop")
+    shop.session.run_block("phalanx context save ann ann.env\n")
+    shop.session.run_block("phalanx put shop/prod/settings/TIMEOUT 0 -context ann -wait 1m\n")
+    shop.run(log)
+    shop.session.run_block("phalanx put shop/prod/secrets/DB_PASSWORD rotated\n")
+    shop.session.run_block("export TIMEOUT=of-the-caller\n")
+    shop.run(*rollback)
+    expect(shop.variables() == "30 rotated", shop.variables())
+
+
+@test
+def the_readmes_promotion_stops_at_one_host_and_copies_no_password(story):
+    shop = Shop(story)
+    (run, _), promotion = Shop.steps("rollout")
+    for host in "web-1", "web-2":
+        shop.start_host(host, run)
+    shop.session.run_block("phalanx put shop/staging/settings/TIMEOUT typo\n")
+    shop.run(promotion)
+    shop.session.run_step("phalanx get shop/prod/secrets/DB_PASSWORD\n", "of-production\n")
+
+
+@test
+def examples_promote_and_roll_back_only_settings(_story):
+    """A whole environment includes its secrets."""
+    for page in PAGES:
+        for folders in re.findall(r"phalanx (?:cp|mv) (shop\S*) (shop[\w/]*)", page.read_text()):
+            expect(all(folder.endswith("/settings") for folder in folders), page, folders)
 
 
 def rows(page, heading):
@@ -210,7 +266,7 @@ def addresses_in_messages_and_alerts_lead_somewhere(_story):
 @test
 def the_guides_can_be_read_in_two_hours(_story):
     words = sum(len(page.read_text().split()) for page in ROOT.glob("docs/*.md"))
-    expect(words <= 22_000, words, "words: move the details to docs/reference")
+    expect(words <= 15_000, words, "words: move the details to docs/reference")
 
 
 if __name__ == "__main__":

@@ -10,8 +10,10 @@
 
 A page that links to the manual's example node gets that node first.
 
-Other blocks are not run. All commands of a page run in one shell, in a directory of their own. The
-ports 900x, 910x, 808x and 818x are replaced by free ones, and set back in what is printed."""
+Other blocks are not run with their page. A test may set the scene for one of them, and find it by
+the word after its language, as in ```text rollback. All commands of a page run in one shell, in a
+directory of their own. The ports 900x, 910x, 808x and 818x are replaced by free ones, and
+set back in what is printed."""
 
 import os
 import pathlib
@@ -58,6 +60,13 @@ COMMAND_S = 120
 def blocks(page):
     """(language, word after it, text) of each."""
     return FENCE.findall(page.read_text())
+
+
+def steps_of(text):
+    """(command, what it prints) of each step of a console block."""
+    steps = re.findall(r"^\$ (.*\n)((?:(?!\$ ).*\n)*)", text, re.MULTILINE)
+    expect(steps and text.startswith("$ "), "a block without a command:", text)
+    return steps
 
 
 def has_commands(page):
@@ -189,9 +198,7 @@ class Session:
         expect(status == 0, text, "ended with", status, output)
 
     def run_console(self, text):
-        steps = re.findall(r"^\$ (.*\n)((?:(?!\$ ).*\n)*)", text, re.MULTILINE)
-        expect(steps and text.startswith("$ "), "a block without a command:", text)
-        for command, wanted in steps:
+        for command, wanted in steps_of(text):
             self.run_step(command, wanted)
 
     def run_step(self, command, wanted):
