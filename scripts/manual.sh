@@ -33,36 +33,48 @@ commands() {
     "$client" help all | sed -nE 's/^  ([a-z-]+( [a-z-]+)?)( \[?[A-Z].*|  .*)$/\1/p'
 }
 
-# Flags that many commands take are told once, at the end.
+# The flags that a command's help calls common, with their usual texts.
+common_flags() {
+    "$client" help put | sed '1,/^Flags, common/d'
+}
+
+# A command lists a common flag only if it has a text of its own for that flag.
 describe_commands() {
     local command
     while read -r command; do
         # shellcheck disable=SC2086 # its words are arguments
         "$client" help $command
         echo "== end"
-    done < <(commands) | sed "$escape" | awk '
-        function flush_flags(i) {
-            if (own) printf ".PP\n.nf\n%s.fi\n", own
-            own = ""
+    done < <(commands) | grep -vxFf <(common_flags) | sed "$escape" | awk '
+        !is_open {
+            at = index($0, ": ")
+            print ".SS \"" substr($0, 1, at - 1) "\"\n" substr($0, at + 2) "."
+            is_open = 1
+            next
         }
-        NR == FNR { seen[$0]++; text[NR] = $0; next }
-        END {
-            begins = 1
-            for (i = 1; i <= NR; i++) {
-                line = text[i]
-                if (line == "== end") { flush_flags(); begins = 1 }
-                else if (begins) {
-                    at = index(line, ": ")
-                    print ".SS \"" substr(line, 1, at - 1) "\"\n" substr(line, at + 2) "."
-                    begins = 0
-                }
-                else if (line ~ /^  \\-/ && seen[line] > 5) { if (!told[line]++) common = common line "\n" }
-                else if (line ~ /^  \\-/) own = own line "\n"
-                else if (line !~ /^Flags, /) print line == "" ? ".PP" : line "\n.br"
-            }
-            print ".SH FLAGS OF MOST COMMANDS\nBefore or after the arguments, with one dash or two; "\
-                "\\-\\- ends them.\n.PP\n.nf\n" common ".fi"
-        }'
+        $0 == "== end" {
+            if (flags) printf ".PP\n.nf\n%s.fi\n", flags
+            flags = ""
+            is_open = 0
+            next
+        }
+        /^  \\-/ { flags = flags $0 "\n"; next }
+        !/^Flags, / { print $0 == "" ? ".PP" : $0 "\n.br" }'
+}
+
+describe_guides() {
+    echo ".SH GUIDES"
+    echo "The guides are in /usr/share/doc/phalanx/docs, or in share/doc/phalanx/docs below another prefix."
+    printf '.TP\n.I %s\n%s\n' \
+        install.md "A secure cluster on Linux hosts, in Docker, on Kubernetes or on Fly.io." \
+        use.md "Keys, history and rollback, configuration files, service discovery and locks." \
+        operate.md "Monitoring, backups, restarts, upgrades, hosts, disk space and latency." \
+        secure.md "Who can connect, credentials, key rotation, and a compromise." \
+        recovery.md "Deleted keys, a lost quorum, restores and corruption." \
+        'from\-etcd.md' "A conversion in place, an import, and the way back." \
+        guarantees.md "What holds, the limits, and the speed." \
+        troubleshooting.md "Exit statuses and messages." \
+        README.md "The index, which also lists the reference."
 }
 
 client_page() {
@@ -72,8 +84,13 @@ client_page() {
     echo "[arguments] [flags]"
     echo ".SH COMMANDS"
     describe_commands
+    echo ".SH FLAGS OF MOST COMMANDS"
+    echo "Flags go before or after the arguments, with one dash or two; \\-\\- ends them."
+    echo ".PP"
+    common_flags | literal
     echo ".SH ADDRESSES AND EXIT STATUSES"
     "$client" help all | sed -n '/^`phalanx help/,$p' | literal
+    describe_guides
     echo ".SH SEE ALSO"
     echo ".BR phalanx\\-server (8)"
 }
@@ -121,9 +138,10 @@ server_page() {
         "Settings of the systemd unit phalanx.service, one NAME=value a line." \
         /var/lib/phalanx "Its data directory."
     echo ".SH SIGNALS"
-    echo "SIGTERM and SIGINT stop it in order. SIGHUP makes it read its certificates again."
+    echo "SIGTERM and SIGINT shut it down gracefully. SIGHUP makes it read its certificates again."
     echo ".SH EXIT STATUS"
     describe_exits
+    describe_guides
     echo ".SH SEE ALSO"
     echo ".BR phalanx (1), phalanx\\-etcd (8)"
 }
@@ -139,6 +157,7 @@ etcd_page() {
     "$server" --etcd --help | sed -n '/:$/,$p' | sed "$escape" | awk '
         /:$/ { sub(/:$/, ""); print ".SH " toupper($0); next }
         NF { print ".TP\n.B " $1; sub(/^ *[^ ]+ +/, ""); print }'
+    describe_guides
     echo ".SH SEE ALSO"
     echo ".BR phalanx\\-server (8)"
 }

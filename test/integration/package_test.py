@@ -103,6 +103,21 @@ def manual_pages_tell_every_command_and_setting(story):
 
 
 @test
+def manual_pages_name_the_guides_and_only_common_flags_as_common(story):
+    require_build()
+    for name in PAGES:
+        page = (BUILD / "manual" / name).read_text().replace("\\-", "-")
+        guides = set(re.findall(r"(?m)^\.I (\S+\.md)$", page))
+        expect(guides == {guide.name for guide in ROOT.glob("docs/*.md")}, name, guides)
+    page = (BUILD / "manual/phalanx.1").read_text().replace("\\-", "-")
+    commands, common = page.split(".SH FLAGS OF MOST COMMANDS")
+    flags = re.findall(r"(?m)^  (-[a-z-]+)", common)
+    expect("-addr" in flags and "-wait" not in flags and "-m" not in flags, flags)
+    of_cp = commands.split('.SS "phalanx cp ')[1].split(".SS ")[0]
+    expect("\n  -wait " in of_cp and "\n  -m " in of_cp and "\n  -addr " not in of_cp, of_cp)
+
+
+@test
 def the_example_settings_are_settings(story):
     example = (ROOT / "deploy/phalanx.env").read_text().replace("...", story.cli("keygen").out.strip())
     given = dict(re.findall(r"^#?([A-Z_]+)=(.*)$", example, re.MULTILINE))
