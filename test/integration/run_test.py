@@ -10,10 +10,14 @@ import subprocess
 import time
 
 from support import Skip, expect, main, test
-from support.pages import Session, matches
-from support.readme import example
+from support.pages import PAGES, Session, blocks, matches
 
 LIMIT_S = 120
+
+
+def told_of_run():
+    (text,) = [text for language, word, text in blocks(PAGES[0]) if (language, word) == ("text", "run")]
+    return text
 
 
 def run_environment(session):
@@ -33,7 +37,7 @@ def run_without_a_terminal_shows_a_write_and_a_read_and_ends(story):
     for revision in (2, 3):
         done = run(session, "scripts/run.sh", run_environment(session))
         expect(done.returncode == 0, done)
-        wanted = example("run").replace("revision 2\n", f"revision {revision}\n")
+        wanted = told_of_run().replace("revision 2\n", f"revision {revision}\n")
         wanted = wanted[:wanted.index("run: the node keeps")] + "run: stopped\n"
         expect(matches(wanted, session.as_printed(done.stdout)), wanted, "is not", done.stdout)
         expect(" msg=stopped" in done.stderr, done.stderr)
@@ -53,7 +57,7 @@ def run_on_a_terminal_goes_on_until_it_is_interrupted(story):
     story.at_end(lambda: process.poll() is None and process.kill())
     os.close(theirs)
     shown = read_until(ours, "Ctrl-C stops it")
-    expect(matches(example("run"), session.as_printed(shown)), shown)
+    expect(matches(told_of_run(), session.as_printed(shown)), shown)
     time.sleep(0.3)
     expect(process.poll() is None, "it goes on")
     os.write(ours, b"\x03")
