@@ -87,11 +87,12 @@ def the_readmes_promotion_stops_at_one_host_and_copies_no_password(story):
 
 
 @test
-def examples_promote_and_roll_back_only_settings(_story):
+def examples_promote_and_roll_back_only_settings(story):
     """A whole environment includes its secrets."""
-    for page in PAGES:
-        for folders in re.findall(r"phalanx (?:cp|mv) (shop\S*) (shop[\w/]*)", page.read_text()):
-            expect(all(folder.endswith("/settings") for folder in folders), page, folders)
+    texts = {page: page.read_text() for page in PAGES} | {name: story.cli("help", name).out for name in ("cp", "mv")}
+    for source, text in texts.items():
+        for folders in re.findall(r"phalanx (?:cp|mv) (shop\S*) (shop[\w/]*)", text):
+            expect(all(folder.endswith("/settings") for folder in folders), source, folders)
 
 
 def rows(page, heading):
