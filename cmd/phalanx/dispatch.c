@@ -75,9 +75,10 @@ static enum cli_exit refuse(const struct cli_command *command, const struct cli_
 }
 
 /* A command that takes a backup's URL may need no server, and then must not depend on a context or
- * get the local service's credentials. It prepares its connection itself (backup_status.h). */
+ * get the local service's credentials. It prepares its connection itself (backup_status.h). `cert`
+ * applies a context itself too, because that would replace the cluster key of the environment. */
 static bool prepare_connection(const struct cli_command *command, struct cli_flags *flags) {
-    if (strstr(command->arguments, "[URL]") != NULL)
+    if (strstr(command->arguments, "[URL]") != NULL || command->run == cli_run_cert)
         return true;
     return (!cli_command_takes(command, CLI_FLAG_CONTEXT) || cli_context_apply(flags)) &&
            (!cli_command_takes(command, CLI_FLAG_USER) || cli_login_complete(flags));
