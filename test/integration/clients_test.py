@@ -16,6 +16,7 @@ from support.keyed import OLD, launch, wait_until_ready
 from support.pages import Session, blocks
 from support.server import DIE_WITH_THE_TEST
 from support.story import ROOT, require, require_module
+from support.team import Team
 
 FETCH_SECONDS = 600
 GRPCURL = "1.9.3"
@@ -123,6 +124,16 @@ def grpcurl_works_with_the_tls_flags_of_the_manual(story):
     flags = re.search(r"`(-cacert [^`]*)`", page.read_text())[1]
     [commands] = [text for _, word, text in blocks(page) if word == "grpcurl"]
     session.run_console(commands.replace("-plaintext", flags).replace("127.0.0.1:9000", server.address))
+
+
+@test
+def grpcurl_works_with_an_invitation_as_the_manual_says(story):
+    session = Session(story, {"grpcurl": grpcurl(story)})
+    root = Team(story).root
+    root.variables["PHALANX_ADDR"] += "," + root.variables["PHALANX_ADDR"].replace("127.0.0.1", "localhost")
+    (session.directory / "ann.env").write_bytes(root.ok("invite", "ann", "-write", "shop/", "-timeout", "60s"))
+    [commands] = [text for _, word, text in blocks(ROOT / "docs/reference/api.md") if word == "invitation"]
+    session.run_console(commands)
 
 
 # ---- grpc-js ------------------------------------------------------------------------------------
