@@ -348,17 +348,11 @@ void rpc_client_set_invitation(struct rpc_client *client,
 
 void rpc_client_get_invitation(struct rpc_client *client, struct node_certificate *certificate,
                                uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
-    struct node_certificate stored;
     struct bytes body;
-    if (!ask(client, "/phalanx.v1.ClusterService/GetInvitation",
-             rpc__invitation_encode(certificate), timeout_ms, ret_outcome, &body))
-        return;
-    if (rpc__invitation_decode(body, &stored) != nullptr) {
+    if (ask(client, "/phalanx.v1.ClusterService/GetInvitation",
+            rpc__invited_user_encode(certificate), timeout_ms, ret_outcome, &body) &&
+        rpc__stored_invitation_decode(body, certificate) != nullptr)
         outcome_unreadable(ret_outcome);
-        return;
-    }
-    memcpy(stored.user, certificate->user, sizeof stored.user);
-    *certificate = stored;
 }
 
 void rpc_client_raise_revision(struct rpc_client *client, const struct revision_floor *floor,
