@@ -38,6 +38,14 @@ enum rollout_reach rollout_reach(const struct cli_place *place, const struct mir
                                                                           : ROLLOUT_LEFT_OUT;
 }
 
+const struct mirror_host *rollout_find_left_out(const struct cli_place *place,
+                                                const struct mirror_hosts *all) {
+    for (size_t i = 0; i < all->count; i++)
+        if (rollout_reach(place, all->hosts[i]) == ROLLOUT_LEFT_OUT)
+            return all->hosts[i];
+    return nullptr;
+}
+
 static bool has_position(const struct mirror_report *report) {
     return report->state == MIRROR_PENDING || mirror_state_is_result(report->state);
 }

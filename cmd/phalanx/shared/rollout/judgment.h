@@ -23,6 +23,10 @@ enum rollout_reach {
 
 enum rollout_reach rollout_reach(const struct cli_place *place, const struct mirror_host *host);
 
+/* The first host that is ROLLOUT_LEFT_OUT, or nullptr. */
+const struct mirror_host *rollout_find_left_out(const struct cli_place *place,
+                                                const struct mirror_hosts *all);
+
 /* What the caller must read before a report can be judged. It borrows from the host. */
 struct rollout_question {
     int64_t later_revision; /* is the change still in place there? 0: no need to know */

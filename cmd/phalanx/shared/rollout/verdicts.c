@@ -100,16 +100,9 @@ void rollout_print_verdict(const struct rollout *r, const struct mirror_host *ho
 
 /* ---- Meanwhile ------------------------------------------------------------------------------- */
 
-static const struct mirror_host *find_left_out(const struct rollout *r) {
-    for (size_t i = 0; i < r->all->count; i++)
-        if (rollout_reach(&r->change.place, r->all->hosts[i]) == ROLLOUT_LEFT_OUT)
-            return r->all->hosts[i];
-    return nullptr;
-}
-
 void rollout_announce(const struct rollout *r) {
     const struct mirror_tally tally = mirror_tally(r->all, r->flags);
-    const struct mirror_host *left_out = find_left_out(r);
+    const struct mirror_host *left_out = rollout_find_left_out(&r->change.place, r->all);
     (void)cli_output_flush(); /* cli_run() reports a failure */
     if (tally.missing == 0)
         return;
@@ -235,6 +228,16 @@ static void print_hosts_without_verdict(const struct rollout *r) {
         rollout_print_verdict(r, &host);
     }
     (void)cli_output_flush(); /* cli_run() reports a failure */
+}
+
+void rollout_explain_obstacle(const struct rollout *r) {
+    if (r->obstacle == ROLLOUT_OVERWRITTEN)
+        cli_error("%s: another client has changed %s since this %s, so the hosts get that change "
+                  "instead; `phalanx log` shows it",
+                  r->command, r->change.place.path, r->command);
+    if (r->obstacle == ROLLOUT_OTHER_CLUSTER)
+        cli_error("%s: the cluster was restored or replaced after this %s; %s again", r->command,
+                  r->command, r->command);
 }
 
 enum cli_exit rollout_conclude(const struct rollout *r, const struct mirror_tally *tally) {

@@ -13,6 +13,9 @@ void rollout_print_verdict(const struct rollout *rollout, const struct mirror_ho
 void rollout_show_progress(const struct rollout *rollout, const struct mirror_tally *tally,
                            const struct cli_progress *progress);
 
+/* Prints nothing if there is none. */
+void rollout_explain_obstacle(const struct rollout *rollout);
+
 /* Lists the hosts that have no verdict, sums up, and returns the exit status. */
 enum cli_exit rollout_conclude(const struct rollout *rollout, const struct mirror_tally *tally);
 

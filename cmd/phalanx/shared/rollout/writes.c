@@ -57,7 +57,8 @@ enum cli_exit rollout_writes_begin(struct rollout_writes *w, struct cli_caller *
     bool is_prefix = extent == ROLLOUT_PREFIX || extent == ROLLOUT_DELETED_PREFIX;
     enum cli_exit end = cli_place_of_name(place, command, argument, is_prefix);
     place->is_key |= extent == ROLLOUT_KEY;
-    cli_caller_set_use(caller, RPC_USE_TRANSFERS);
+    if (flags->wait_ms > 0) /* the command keeps running */
+        cli_caller_set_use(caller, RPC_USE_TRANSFERS);
     if (end == CLI_EXIT_OK)
         end = rollout_begin(&w->rollout, caller);
     w->rollout.change.cluster_id = w->all.cluster_id;
@@ -106,15 +107,20 @@ static bool only_deletes(const struct rollout_writes *w) {
     return w->keys.count > 0 || w->extent == ROLLOUT_DELETED_PREFIX;
 }
 
-enum cli_exit rollout_writes_wait(struct rollout_writes *w, int64_t revision) {
+struct rollout *rollout_writes_end(struct rollout_writes *w, int64_t revision) {
     if (!has_begun(w))
-        return CLI_EXIT_OK;
+        return nullptr;
     if (w->keys.count > 0)
         qsort(w->keys.items, w->keys.count, sizeof *w->keys.items, by_name);
     narrow(&w->rollout.change.place, &w->keys);
     w->rollout.is_delete = only_deletes(w);
     w->rollout.change.revision = revision;
-    return rollout_wait(&w->rollout);
+    return &w->rollout;
+}
+
+enum cli_exit rollout_writes_wait(struct rollout_writes *w, int64_t revision) {
+    struct rollout *rollout = rollout_writes_end(w, revision);
+    return rollout != nullptr ? rollout_wait(rollout) : CLI_EXIT_OK;
 }
 
 void rollout_writes_close(struct rollout_writes *w) {
