@@ -128,6 +128,7 @@ static void put_version(struct json *j, const char *name, const struct kv_revisi
     json_bool(j, "hidden", version->is_hidden);
     put_value(j, version->item.value, value_bytes_max);
     json_hex(j, "lease", (uint64_t)version->item.lease);
+    json_bool(j, "has_lease_ended", version->has_lease_ended);
     json_bool(j, "is_lock", kv_item_is_lock(&version->item));
     put_author(j, &version->author);
     json_text(j, "cause", version->author.cause);

@@ -133,6 +133,12 @@ static enum status list_version(void *context, const struct kv_version *version)
     row->is_hidden = is_hidden;
     if (is_hidden)
         row->item.value = (struct bytes){0};
+    enum status status = row->item.lease == 0
+                             ? STATUS_OK
+                             : kv__lease_find(in->m, row->item.lease, &(struct kv_lease){});
+    row->has_lease_ended = status == STATUS_NOT_FOUND;
+    if (status != STATUS_OK && !row->has_lease_ended)
+        return status;
     return kv__inspect_author(in, version->place.revision, &row->author);
 }
 

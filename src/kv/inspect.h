@@ -91,6 +91,7 @@ struct kv_revision {
     struct kv_item item; /* a deletion has only `key` and `mod_revision` */
     bool is_deletion;
     bool is_hidden; /* the value is hidden from the caller, and left empty */
+    bool has_lease_ended;
     struct kv_author author;
 };
 
