@@ -44,15 +44,37 @@ static void spare_overwritten(struct cli_rollback *rollback, const struct cli_fo
     changes->revision = now->revision;
 }
 
+/* The caller closes the survey's arena, also after a failure. */
+static enum cli_exit survey_at(struct cli_rollback *rollback, struct cli_caller *caller,
+                               int64_t revision, struct cli_survey *survey) {
+    *survey = (struct cli_survey){.caller = caller,
+                                  .command = rollback->source.command,
+                                  .revision = revision,
+                                  .depth = CLI_FIRST_VALUES,
+                                  .place = rollback->source.place};
+    return cli_surveys_run_or_rewind(survey, 1, &rollback->changes.message);
+}
+
 static enum cli_exit read_source(struct cli_rollback *rollback, struct cli_caller *caller) {
-    struct cli_survey survey = {.caller = caller,
-                                .command = rollback->source.command,
-                                .revision = rollback->revision,
-                                .depth = CLI_FIRST_VALUES,
-                                .place = rollback->source.place};
-    enum cli_exit end = cli_surveys_run_or_rewind(&survey, 1, &rollback->changes.message);
+    struct cli_survey survey;
+    enum cli_exit end = survey_at(rollback, caller, rollback->revision, &survey);
     if (end == CLI_EXIT_OK)
         end = cli_folder_read_surveyed(&rollback->source, &survey);
+    arena_close(&survey.arena);
+    return end;
+}
+
+/* An undo compares with the past too, and a value of that time may be hidden. */
+static enum cli_exit compare(struct cli_rollback *rollback, struct cli_caller *caller) {
+    struct cli_changes *changes = &rollback->changes;
+    struct cli_survey survey;
+    if (rollback->until == 0)
+        return cli_changes_find(changes, caller, 0);
+    enum cli_exit end = survey_at(rollback, caller, rollback->until, &survey);
+    changes->survey = &survey;
+    if (end == CLI_EXIT_OK)
+        end = cli_changes_find(changes, caller, 0);
+    changes->survey = nullptr;
     arena_close(&survey.arena);
     return end;
 }
@@ -61,7 +83,7 @@ static enum cli_exit find(struct cli_rollback *rollback, struct cli_caller *call
     struct cli_folder now = {rollback->source.command, .place = rollback->source.place};
     enum cli_exit end = read_source(rollback, caller);
     if (end == CLI_EXIT_OK)
-        end = cli_changes_find(&rollback->changes, caller, rollback->until);
+        end = compare(rollback, caller);
     if (end != CLI_EXIT_OK || rollback->until == 0 || rollback->changes.count == 0)
         return end;
     end = cli_folder_read(&now, caller, 0);
