@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "phalanx/client/messages.h"
 #include "phalanx/monitoring/dashboard_rollback.h"
+#include "phalanx/monitoring/dashboard_rollouts.h"
 #include "phalanx/shared/folder/commit.h"
 
 #include <inttypes.h>
@@ -15,6 +16,7 @@
 struct cli_dashboard_editor {
     pthread_mutex_t mutex; /* protects the other fields */
     struct cli_caller *caller;
+    struct cli_rollouts rollouts;
     uint8_t value[LARGE_REQUEST_BYTES_MAX]; /* of the write in progress */
 };
 
@@ -24,6 +26,7 @@ struct edit {
     struct http_exchange *exchange;
     struct bytes key;
     int64_t revision;
+    int64_t follows; /* 0 or 1 */
 };
 
 /* ---- Responses ------------------------------------------------------------------------------- */
@@ -41,6 +44,27 @@ static void respond_with_line(const struct edit *edit, int code, const char *tex
     struct failure line = {0};
     failure_print(&line, "%s\n", text);
     http_respond_text(edit->exchange, code, line.text);
+}
+
+/* A response of any size. It must stay at its address. */
+struct body {
+    char *text;
+    size_t len;
+    struct text_writer w;
+};
+
+static struct text_writer *body_open(struct body *body) {
+    body->w = text_writer_to(open_memstream(&body->text, &body->len));
+    CHECK(body->w.out != nullptr);
+    return &body->w;
+}
+
+/* Closes the body. */
+static void respond_with_json(const struct edit *edit, struct body *body) {
+    CHECK(fclose(body->w.out) == 0);
+    http_respond(edit->exchange,
+                 &(struct http_response){200, HTTP_JSON, .body = bytes_of(body->text, body->len)});
+    free(body->text);
 }
 
 static int http_code_of(enum cli_exit end, enum rpc_code code) {
@@ -68,9 +92,20 @@ static void respond_with_failure(const struct edit *edit, enum cli_exit end) {
 
 /* ---- Writes ---------------------------------------------------------------------------------- */
 
+static enum cli_exit begin_rollout(const struct edit *edit, struct bytes name, bool is_key) {
+    struct cli_dashboard_editor *editor = edit->editor;
+    if (edit->follows == 0)
+        return CLI_EXIT_OK;
+    return cli_rollouts_begin(&editor->rollouts, editor->caller, COMMAND, name, is_key);
+}
+
 static void swap(const struct edit *edit, const struct cli_write *write) {
     struct cli_commit commit = {COMMAND, write, .count = 1};
-    enum cli_exit end = cli_commit_one(&commit, edit->editor->caller, false);
+    enum cli_exit end = begin_rollout(edit, edit->key, true);
+    if (end == CLI_EXIT_OK)
+        end = cli_commit_one(&commit, edit->editor->caller, false);
+    bool is_written = end == CLI_EXIT_OK && !commit.has_conflict;
+    cli_rollouts_end(&edit->editor->rollouts, write, is_written ? 1 : 0, commit.revision);
     if (end == CLI_EXIT_OK)
         respond_with_revision(edit, commit.has_conflict ? 409 : 200, commit.revision);
     else
@@ -129,15 +164,20 @@ static void serve_restore(const struct edit *edit) {
 /* ---- A folder's rollback --------------------------------------------------------------------- */
 
 static void respond_with_rollback(const struct edit *edit, const struct cli_rollback *rollback) {
-    char *body = NULL;
-    size_t len = 0;
-    struct text_writer w = text_writer_to(open_memstream(&body, &len));
-    CHECK(w.out != NULL);
-    cli_rollback_print(rollback, &w);
-    CHECK(fclose(w.out) == 0);
-    http_respond(edit->exchange,
-                 &(struct http_response){200, HTTP_JSON, .body = bytes_of(body, len)});
-    free(body);
+    struct body body;
+    cli_rollback_print(rollback, body_open(&body));
+    respond_with_json(edit, &body);
+}
+
+static enum cli_exit commit_rollback(const struct edit *edit, struct cli_rollback *rollback,
+                                     uint64_t digest) {
+    const struct cli_changes *changes = &rollback->changes;
+    enum cli_exit end = begin_rollout(edit, cli_place_path(&changes->target), false);
+    if (end == CLI_EXIT_OK)
+        end = cli_rollback_commit(rollback, edit->editor->caller, digest);
+    cli_rollouts_end(&edit->editor->rollouts, changes->writes,
+                     end == CLI_EXIT_OK ? changes->count : 0, changes->revision);
+    return end;
 }
 
 static void roll_back(const struct edit *edit, bool is_preview) {
@@ -154,7 +194,7 @@ static void roll_back(const struct edit *edit, bool is_preview) {
     rollback.revision = edit->revision;
     rollback.until = until;
     enum cli_exit end = is_preview ? cli_rollback_preview(&rollback, caller)
-                                   : cli_rollback_commit(&rollback, caller, (uint64_t)digest);
+                                   : commit_rollback(edit, &rollback, (uint64_t)digest);
     const char *message = rollback.changes.message.text;
     if (end == CLI_EXIT_OK)
         respond_with_rollback(edit, &rollback);
@@ -175,6 +215,14 @@ static void serve_rollback(const struct edit *edit) {
     roll_back(edit, false);
 }
 
+/* ---- After a write --------------------------------------------------------------------------- */
+
+static void serve_hosts(const struct edit *edit) {
+    struct body body;
+    cli_rollouts_print(&edit->editor->rollouts, edit->revision, body_open(&body));
+    respond_with_json(edit, &body);
+}
+
 /* ---- Requests -------------------------------------------------------------------------------- */
 
 static const struct route {
@@ -183,7 +231,7 @@ static const struct route {
 } routes[] = {
     {"/edit/put", serve_put},           {"/edit/delete", serve_delete},
     {"/edit/restore", serve_restore},   {"/edit/preview", serve_preview},
-    {"/edit/rollback", serve_rollback},
+    {"/edit/rollback", serve_rollback}, {"/edit/hosts", serve_hosts},
 };
 
 static const struct route *find_route(const char *path) {
@@ -206,6 +254,10 @@ void cli_dashboard_editor_serve(struct cli_dashboard_editor *editor, struct http
     if (!http_parameter(exchange, "key", key, sizeof key, &edit.key) || edit.key.len == 0 ||
         !http_number(exchange, "revision", 10, &edit.revision) || edit.revision < 0) {
         http_respond_text(exchange, 400, "a write needs a key of 1 to 480 bytes, and a revision\n");
+        return;
+    }
+    if (!http_number(exchange, "follow", 10, &edit.follows)) {
+        http_respond_text(exchange, 400, "follow must be 0 or 1\n");
         return;
     }
     if (!http_parameter(exchange, "message", text, sizeof text, &message)) {
@@ -232,6 +284,7 @@ struct cli_dashboard_editor *cli_dashboard_editor_new(const struct cli_caller *f
 void cli_dashboard_editor_free(struct cli_dashboard_editor *editor) {
     if (editor == NULL)
         return;
+    cli_rollouts_close(&editor->rollouts);
     cli_caller_free(editor->caller);
     CHECK(pthread_mutex_destroy(&editor->mutex) == 0);
     free(editor);

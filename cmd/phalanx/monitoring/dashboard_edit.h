@@ -15,7 +15,10 @@
  * preview writes nothing. Its body has the changes with whole values, and their digest D. The
  * rollback has a conflict unless it finds the same changes. Both list the keys that will differ.
  *
- * Each write may have the parameter message, which is what -m gives.
+ * Each write may have the parameter message, which is what -m gives. With follow=1, it reads the
+ * hosts' reports first, as -wait does. The page then asks how far it has come:
+ *
+ *     POST /edit/hosts?key=K&revision=R   R is the write's revision; see dashboard_rollouts.h
  *
  * The status is 200 if the key was changed, and 409 after a conflict. Both have the
  * body {"revision": N}, the store's revision afterward. Other responses are a line of text. After
