@@ -35,7 +35,7 @@ def a_user_creates_edits_deletes_restores_and_undoes_on_the_secure_cluster(story
     tab.click("Save")
     tab.see("#editor-problem", "at most 200 bytes")
     tab.fill("#editor-message", f"a+b & {MARKUP}")
-    tab.click("Save")
+    tab.key("Enter")
     tab.see("#value-facts", "by deploy")
     for place in ("#value-facts", "#versions li"):
         tab.see(f"{place} q", f"a+b & {MARKUP}")
@@ -72,9 +72,10 @@ def conflicts_and_refusals_keep_the_draft_on_the_secure_cluster(story):
     tab.edit("shop/app", "a=1", "a=2")
     tab.block("*/debug/events")  # so that only the compare-and-swap can notice
     tab.see("body.is-stale")
-    cluster.as_colleague("put", "shop/app", "a=1\nb=1\nc=3\n")
+    cluster.as_colleague("put", "shop/app", "a=1\nb=1\nc=3\n", "-m", f"more {MARKUP}")
     tab.click("Save")
     tab.see("#conflict-text", f"by {COLLEAGUE}")
+    tab.see("#conflict-text", f"with the message “more {MARKUP}”")
     tab.block()
     expect(tab.changes("#conflict") == ["-c=1", "+c=3"] and tab.draft() == "a=2\nb=1\nc=1\n")
     expect(cluster.ok("get", "shop/app") == "a=1\nb=1\nc=3\n")
@@ -202,12 +203,16 @@ def a_key_keeps_its_lease_also_through_a_compaction(story):
     tab.edit("job", "old", "new")
     tab.click("Save")
     expect_leased("new")
+    tab.see("#versions li + li button", "Restore…")
+    expect(tab.text("#versions-note") == "")
     tab.click("Undo")
     expect_leased("old")
     for is_revoked in False, True:
         tab.click("Delete…")
         tab.click("Delete")
         tab.see("#value-note", "deleted")
+        tab.see("#versions li:first-child", "deleted")
+        expect(tab.is_shown("#versions li button"))
         if is_revoked:
             ask(client, f"Lease/LeaseRevoke ID:{lease}")
         tab.click("Undo")
@@ -215,6 +220,12 @@ def a_key_keeps_its_lease_also_through_a_compaction(story):
             expect_leased("old")
     tab.see("#outcome", "the lease of that version has ended")
     expect(not client.get("job").found)
+    tab.see("#versions", "its lease has ended")
+    expect(not tab.is_shown("#versions li button") and "phalanx undo job -revisions" not in tab.text("#versions"))
+    client.put("job", "permanent")
+    tab.see("#versions li + li button", "Restore…")
+    ask(client, f"KV/Compact revision:{client.put('job', 'newest').revision}")
+    tab.see("#versions-note", "Older versions were compacted.")
     tab.expect_quiet(422)
 
 
@@ -324,7 +335,7 @@ def a_write_needs_the_flag_the_token_a_post_and_the_same_origin(story):
     revision = client.put("key", "old").revision
     url, read_only = (start_dashboard(story, server.address, *words).url for words in (["-edit"], []))
     base, port = url[:-len("0" * 32 + "/")], urllib.parse.urlsplit(url).port
-    for action in "put?", "delete?", "preview?", "rollback?", f"restore?at={revision}&":
+    for action in "put?", "delete?", "preview?", "rollback?", "hosts?", f"restore?at={revision}&":
         path = f"edit/{action}key=key&revision={revision}"
         for status, other_url, options in (
                 (405, read_only, {}), (405, f"http://127.0.0.1:{server.debug_port}/", {}),

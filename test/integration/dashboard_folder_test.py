@@ -180,6 +180,7 @@ def locks_follow_in_a_large_store_or_are_marked_as_old(story):
     tab = DataTab(story, start_dashboard(story, server.address).url)
     tab.select_folder("job/")
     tab.see("#locks-table", "1 of 1")
+    tab.expect_whole_words("#locks-table :is([data-name=client], [data-name=since]) a")
     unlock(client, first)
     second = waiter.result().key
     holder = "#locks-table tbody tr:only-child"

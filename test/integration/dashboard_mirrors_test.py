@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The dashboard's list of mirrors stays short, and never shows old reports as current."""
+"""The dashboard's list of mirrors stays short, and never shows old reports as current. A save follows the hosts."""
 
 import json
 import signal
@@ -9,9 +9,13 @@ from support import expect, main, test
 from support.background import Background
 from support.browser import Browser, find_browser
 from support.cluster import STEADY
+from support.data_tab import DataTab, start_dashboard
+from support.editing import MARKUP
+from support.hosts import Hosts
 from support.queue import grant
-from support.scene import ask
+from support.scene import ask, enable
 from support.shell import Shell
+from support.users import READER
 
 ROWS = "document.querySelectorAll('#mirrors-table tbody tr').length"
 IS_GREEN = "Boolean(document.querySelector('#mirrors [data-tone=good]'))"
@@ -134,6 +138,107 @@ def a_stopped_mirror_is_behind_once_its_folder_changes(story):
     expect(Shell(node.address)("mirrors", "c/", "-hosts", "1")[0] == 1, "the page has a shorter grace period")
     mirror.send_signal(signal.SIGCONT)
     browser.wait("document.getElementById('mirrors-alert').hidden", "the end of the alert")
+
+
+def save(tab, key, old, new):
+    """Returns the revision."""
+    tab.edit(key, old, new)
+    tab.click("Save")
+    tab.see("#outcome-text", f"Saved {key}")
+    return int(tab.text("#outcome-text").split()[-1].rstrip("."))
+
+
+@test
+def a_save_an_undo_a_delete_and_a_rollback_follow_the_hosts_of_run(story):
+    find_browser()
+    hosts = Hosts(story)
+    hosts.sh.ok("put", "shop/prod/db/pool", "1")
+    hosts.sh.ok("put", "shop/prod/UNUSED", "1")
+    for name in "web-1", "web-2":
+        hosts.run(name)
+    tab = DataTab(story, start_dashboard(story, hosts.server.address, "-edit").url)
+    hosts.wait_for("loaded")
+    save(tab, "shop/prod/COLOR", "blue", "red")
+    tab.see("#outcome[data-hosts=failed]", ": rejected revision")
+    tab.see("#mirrors", "has rejected it")
+    expect("0 of 2 hosts loaded" in tab.text("#outcome") and "status 1" in tab.text("#outcome samp"),
+           tab.text("#outcome"))
+    tab.expect_whole_words("#mirrors :is([data-name=host], [data-name=prefix]) a")
+    tab.expect_to_fit()
+    tab.click("Undo")
+    tab.see("#outcome[data-hosts=loaded]", "2 of 2 hosts loaded the change.")
+
+    save(tab, "shop/prod/db/pool", "1", "2")
+    tab.see("#outcome[data-hosts=open]", "The programs of shop/prod/ do not get this change")
+    tab.select_folder("shop/prod/db/")
+    tab.see("#mirrors-note", "leave out subfolders")
+
+    hosts.put("green")
+    tab.select("shop/prod/COLOR")
+    tab.see("#value-text", "green")
+    tab.click("Delete…")
+    tab.click("Delete")
+    tab.see("#outcome[data-hosts=loaded]", "Deleted")
+    expect(sorted(hosts.wait_for_start(count=2)) == ["web-1", "web-2"])
+    tab.select_folder("shop/prod/")
+    tab.review_rollback(int(tab.text("#outcome-text").split()[-1].rstrip(".")))
+    tab.click("Roll back")
+    tab.see("#outcome[data-hosts=loaded]", "Rolled")
+    expect([words[2:] for words in hosts.journal() if words[0] == "start"][-2:] == [["green"]] * 2, hosts.journal())
+    tab.expect_quiet()
+
+
+@test
+def a_writer_sees_the_hosts_and_silence_is_no_yes(story):
+    find_browser()
+    node = story.server(BCRYPT_COST=4).start()
+    client, sh = node.client(), Shell(node.address)
+    cluster_id = json.loads(node.http("/debug/status")[1])["cluster"]["id"]
+    client.put("svc/quiet", "0")
+    revision = client.put("svc/prod/site", "0").revision
+    grants = [f'Auth/RoleGrantPermission name:"reader" perm:{{permType:READWRITE key:"{name}/" range_end:"{name}0"}}'
+              for name in ("svc", ".phalanx-mirrors/svc/prod")]
+    enable(client, *READER, *grants)
+
+    def report(name, state, target, output=""):
+        fields = {"state": state, "revision": target, "target_revision": target, "keys": 1, "cluster_id": cluster_id,
+                  "output": output}
+        sh.ok("put", f".phalanx-mirrors/svc/prod/{name}", json.dumps(fields), "-ttl", "1h", "-user", "ann:a")
+    for name in "a", "b":
+        report(name, "loaded", revision)
+    tab = DataTab(story, start_dashboard(story, node.address, "-edit", "-user", "ann:a").url)
+    for folder in "", "svc/", "svc/prod/sub/":
+        tab.select_folder(folder)
+        tab.see("#mirrors-note", "2 hosts, 0 failed, 2 loaded")
+
+    revision = save(tab, "svc/prod/site", "0", "1")
+    tab.see("#outcome[data-hosts=open]", "0 of 2 hosts loaded the change. No verdict yet: a, b.")
+    report("a", "pending", revision)
+    tab.see("#outcome[data-hosts=open]", "Trying it: a. No verdict yet: b.")
+    report("a", "loaded", revision)
+    tab.see("#outcome[data-hosts=open]", "1 of 2 hosts loaded the change. No verdict yet: b.")
+    tab.block("*/edit/hosts*")
+    report("b", "rejected", revision, MARKUP)
+    tab.see("#outcome[data-hosts=open]", "reports could not be read")
+    tab.block()
+    tab.see("#outcome[data-hosts=failed] samp", MARKUP)
+    expect(tab.is_shown("#outcome-undo") and not tab.is_shown(".evil"))
+
+    story.say("a host that the change brings down is missed")
+    revision = save(tab, "svc/prod/site", "1", "2")
+    sh.ok("del", ".phalanx-mirrors/svc/prod/b", "-user", "ann:a")
+    report("a", "loaded", revision)
+    tab.see("#outcome[data-hosts=failed]", "b: vanished. 1 of 2 hosts loaded")
+
+    story.say("a yes for a colleague's later value does not count")
+    save(tab, "svc/prod/site", "2", "3")
+    report("a", "loaded", sh.json("put", "svc/prod/site", "4", "-user", "ann:a")["revision"])
+    tab.see("#outcome[data-hosts=failed]", "Another client has changed it since")
+
+    revision = save(tab, "svc/quiet", "0", "1")
+    tab.see_revision(revision)
+    expect(tab.text("#outcome-hosts") == "" and not tab.is_shown("#mirrors, #outcome[data-hosts]"))
+    tab.expect_quiet()
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ from support.shell import Shell
 LOSE_A_RESPONSE = """((real) => {
     window.fetch = async (url, options) => {
         const response = await real(url, options);
-        if (!url.startsWith('edit/') || url.startsWith('edit/preview')) return response;
+        if (!url.startsWith('edit/') || /^edit.(preview|hosts)/.test(url)) return response;
         window.fetch = real;
         throw new TypeError('lost');
     };
@@ -160,12 +160,21 @@ def a_mistaken_ttl_is_rolled_back(story):
 def a_deleted_folder_comes_back_and_undo_deletes_it_again(story):
     server, tab = open_alone(story)
     client = server.client()
+    Shell(server.address).ok("import", "-timeout", "60s", stdin=b"".join(b"app/%d\t1\n" % n for n in range(2498)))
     client.put("app/a", "1")
     last = client.put("app/b", "2").revision
     ask(client, 'KV/DeleteRange key:"app/" range_end:"app0"')
-    roll_back(tab, last + 1)
+    tab.select_folder("app/")
+    tab.review_rollback(last + 1)
+    for width, rest in (360, "2,400"), (1440, "2,300"):
+        tab.resize(width)
+        expect(all(map(tab.is_in_sight, ("#rollback-message", "#rollback-next", "#rollback-cancel"))), width)
+        tab.click(f"Show 100 of {rest} more", "#rollback button")
+    expect(tab.evaluate("document.querySelectorAll('#rollback .change').length") == 300)
+    tab.click("Roll back")
+    tab.see("#outcome", f"back to revision {last}")
     expect(values(client, "a", "b") == ["1", "2"])
-    review_undo(tab, "2 to delete")
+    review_undo(tab, "2,500 to delete")
     expect(not tab.is_shown("#rollback-command"), "cp would refuse it")
     tab.click("Roll back")
     tab.see("#outcome", "Undid revision")
@@ -249,16 +258,53 @@ def a_rollback_stops_at_hidden_values_and_works_after_them(story):
     tab.select_folder("shop/")
     tab.review_rollback(password)
     expect('"shop/password", which is hidden from this user; root' in tab.text("#rollback-problem"))
-    expect("leaked" not in tab.text("body"))
+    expect("leaked" not in tab.text("body") and not tab.is_shown("#rollback-command"))
     tab.key("Escape")
     tab.review_rollback(color)
     tab.fill("#rollback-message", "too red")
-    tab.click("Roll back")
+    expect(tab.is_shown("#rollback-command"))
+    tab.key("Enter")
+    tab.see("#outcome", "Rolled")
+    for words in "put shop/other 1", "hide shop/password":
+        cluster.ok(*words.split())
     review_undo(tab, "1 to create")
     tab.click("Roll back")
     tab.see("#outcome", "Undid revision")
     messages = [line.split("\t")[5:] for line in cluster.ok("log", "shop/color").splitlines()]
     expect(messages == [[], ["too red"], []] and cluster.ok("get", "shop/color") == "red", messages)
+
+    story.say("Refresh finds a hiding, also on the older pages and in a review")
+
+    def expect_refresh_to_hide():
+        expect("tulip" in tab.evaluate("document.body.textContent"))
+        cluster.ok("hide", "shop/token")
+        tab.click("Refresh")
+        tab.wait("!document.getElementById('data').innerText.includes('tulip')", "that the values are hidden")
+
+    def leak(count=1):
+        for value in [f"tulip{number}" for number in range(count)] + ["safe"]:
+            cluster.ok("put", "shop/token", value)
+    leak(20)
+    tab.select("shop/token")
+    tab.click("Older versions")
+    tab.see("#versions li:nth-child(21)", "tulip0")
+    tab.click("Restore…", "#versions li:nth-child(21) button")
+    tab.see("#editor-diff", "tulip0")
+    expect_refresh_to_hide()
+    tab.see("#versions li:nth-child(21)", "hidden from this user")
+    expect(not tab.is_shown("#editor, #versions li button"))
+    leak(10)
+    tab.select_folder("shop/")
+    tab.click("Older changes")
+    tab.see("#revisions li:nth-child(11)", "tulip0")
+    expect_refresh_to_hide()
+    tab.see("#revisions li:nth-child(11)", "hidden from this user")
+    leak()
+    tab.review_rollback(cluster.ok("log", "shop/token").split("\t")[0])
+    tab.see("#rollback-changes", "tulip0")
+    expect_refresh_to_hide()
+    tab.see("#rollback-problem", "hidden from this user")
+    tab.expect_quiet(422)
 
 
 if __name__ == "__main__":

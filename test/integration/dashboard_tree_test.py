@@ -143,7 +143,12 @@ def a_large_folder_comes_in_pages_and_a_search_says_when_it_stopped(story):
     tab.fill("#search-text", "99")
     tab.see("#search-note", "200 matches so far. The search stopped early")
     tab.click("Search further")
-    tab.see_rows([f"big/{n:05}" for n in range(50_000) if "99" in f"{n:05}"][:400], "#matches")
+    matches = [f"big/{n:05}" for n in range(50_000) if "99" in f"{n:05}"]
+    tab.see_rows(matches[:400], "#matches")
+    server.client().put("a99", "1")
+    tab.click("Refresh")
+    tab.see_rows(["a99", *matches[:399]], "#matches")
+    server.client().delete("a99")
     tab.expect_quiet()
 
     found, start_at, scanned = [], "", 0

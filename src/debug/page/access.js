@@ -1,8 +1,8 @@
 // What the user may read and write, so that the page offers only what the servers would accept.
 
 import { byId, element, keep, setText } from './dom.js';
-import { folderLink, keyLink, nameOfHex } from './names.js';
-import { fetchBody } from './requests.js';
+import { REPORTS, folderLink, keyLink, nameOfHex } from './names.js';
+import { fetchBody, session } from './requests.js';
 
 const linkOf = ({ key_hex: hex, is_prefix: isPrefix }) => (isPrefix ? folderLink(hex) : keyLink(hex));
 
@@ -16,6 +16,13 @@ function showReadable(readable) {
   keep(byId('readable-spans'), readable, linkOf, (span) => element('a', { href: linkOf(span) }, nameOfHex(span.key_hex)), () => {});
 }
 
+// The prefixes of the reports that the user may read. None includes another.
+export function reportScopesOf(readable) {
+  const prefixes = [...new Set(readable.filter((span) => span.is_prefix).map((span) => span.key_hex))];
+  if (prefixes.some((hex) => REPORTS.startsWith(hex))) return [REPORTS];
+  return prefixes.filter((hex) => hex.startsWith(REPORTS) && !prefixes.some((other) => other !== hex && hex.startsWith(other)));
+}
+
 export function createAccess() {
   let spans = null; // { readable, writable, more }
 
@@ -27,12 +34,12 @@ export function createAccess() {
     async load() {
       spans = await fetchBody('debug/data?view=readable');
       showReadable(spans.readable);
+      session.reportScopes = reportScopesOf(spans.readable);
     },
     /** @type {(prefix: string) => boolean} */
     mayReadAll: (prefix) => spans.readable.some((span) => span.is_prefix && prefix.startsWith(span.key_hex)),
     /** @type {(prefix: string) => boolean} */
     mayReadSome: (prefix) => spans.more || spans.readable.some((span) => covers(span, prefix) || span.key_hex.startsWith(prefix)),
-    readable: () => spans.readable,
     /** @type {(hex: string) => boolean} */
     mayWrite: (hex) => isWritable((span) => covers(span, hex)),
     /** @type {(prefix: string) => boolean} */

@@ -20,6 +20,7 @@ export async function fetchWhole(hex, version) {
   if (!wholes.has(version)) {
     const { version: whole } = await fetchBody(versionUrl(hex, version.revision + 1));
     if (!whole || whole.deleted) throw new Error('that version is no longer in the history');
+    if (whole.hidden) throw new Error('that version is hidden from this user');
     wholes.set(version, whole);
   }
   return wholes.get(version);

@@ -1,8 +1,8 @@
 // The data tab: a tree of the keys, beside the panels of the selected folder or key, as this node has them.
 //
 // A panel is { ids, url(place), show(body, place) }, where show() returns the note below it, or null to hide the panel.
-// A panel with isAllowed(place, readable) is left out for users who may not read its keys, and one with isScan is
-// paced by scans.js.
+// A panel that needs several requests has fetch(place) in place of url(). One with isAllowed(place) is left out for
+// users who may not read its keys, and one with isScan is paced by scans.js.
 
 import { createAccess } from './access.js';
 import { createActions } from './actions.js';
@@ -94,7 +94,7 @@ export function createData(leftTab) {
     actions.see(version);
     editor.see(hex, version, revision);
   });
-  const versions = createVersions(actions.restore);
+  const versions = createVersions(actions.restore, editor.withdraw);
   const values = { ...createValues(), isAllowed: ({ hex }) => access.mayReadAll(hex) };
   const mayRollBack = (hex) => access.mayReadAll(hex) && access.mayWriteAll(hex);
   const revisions = { ...createRevisions((hex, at) => rollback.begin({ hex, at }), mayRollBack), isScan: true, isAllowed: ({ hex }) => access.mayReadSome(hex) };
@@ -111,7 +111,7 @@ export function createData(leftTab) {
   let newest = 0; // of the loads; an older one stops
 
   function panelsHere(isScanWanted) {
-    if (place.isKey) return [value, versions];
+    if (place.isKey) return [value, mirrors, versions];
     const isScanned = isScanWanted || scans.has(folders) || status.store.versions <= SCANNED_VERSIONS_MAX;
     return [mirrors, values, revisions, ...(isScanned ? [folders, locks] : []), ...(isScanned && place.hex === '' ? [leases] : [])];
   }
@@ -129,12 +129,12 @@ export function createData(leftTab) {
 
   async function loadPanel(panel, number) {
     if (number !== newest) return null;
-    if (panel.isAllowed?.(place, access.readable()) === false) {
+    if (panel.isAllowed?.(place) === false) {
       showNote(panel, null, false);
       return null;
     }
     const [beganAtMs, state] = [performance.now(), present];
-    const { body, error } = await fetchBody(panel.url(place)).then((body) => ({ body }), (error) => ({ error }));
+    const { body, error } = await (panel.fetch?.(place) ?? fetchBody(panel.url(place))).then((body) => ({ body }), (error) => ({ error }));
     if (number !== newest) return null;
     if (panel.isScan) scans.record(panel, beganAtMs, error ? {} : { state, revision: body.revision });
     if (error) {
@@ -219,6 +219,13 @@ export function createData(leftTab) {
     showRevision(hex, version.revision);
   }
 
+  // A hiding changes no revision, so only this finds it. It also loads what the user has added to the lists.
+  async function refresh() {
+    rollback.refresh();
+    await load({ isRefresh: true });
+    for (const loadAgain of [versions.refresh, revisions.refresh, search.repeat]) await loadAgain();
+  }
+
   function visit(link) {
     if (location.hash !== link) history.pushState(null, '', link);
     follow();
@@ -278,7 +285,7 @@ export function createData(leftTab) {
     }
   }
 
-  byId('data-refresh').addEventListener('click', () => load({ isRefresh: true }).then(search.repeat));
+  byId('data-refresh').addEventListener('click', refresh);
   byId('scan-start').addEventListener('click', () => load({ isScanWanted: true }));
   window.addEventListener('hashchange', follow);
   keepFocusIn(byId('data'));
@@ -290,6 +297,7 @@ export function createData(leftTab) {
     show(newStatus) {
       status = newStatus;
       present = stateOf(present, status);
+      outcome.see(present);
       if (!place && status.key_browser && (session.isLoggedIn || !status.protections.authentication)) updateAlert(status.store.revision);
       actions.draw();
       update();

@@ -178,6 +178,7 @@ export function createEditor(access, { changed, saved, discarded, visit }) {
     byId('editor').hidden = !current();
     byId('data').classList.toggle('has-draft', Boolean(current()));
     if (current()) drawDraft(current());
+    else ['editor-diff', 'conflict-diff'].forEach((id) => drawDiff(byId(id)));
   }
 
   // Changes the current draft, and moves the focus to what the user needs next.
@@ -321,7 +322,7 @@ export function createEditor(access, { changed, saved, discarded, visit }) {
     if (event.detail <= 1) action(); // a double click must not skip the review
   }));
   byId('editor').addEventListener('keydown', (event) => {
-    const isNext = event.key === 'Enter' && (event.ctrlKey || event.metaKey);
+    const isNext = event.key === 'Enter' && (event.ctrlKey || event.metaKey || event.target === byId('editor-message'));
     if (event.key === 'Enter' && event.repeat && event.target !== byId('editor-text')) event.preventDefault();
     if (event.repeat || event.isComposing || (!isNext && event.key !== 'Escape')) return;
     event.preventDefault();
@@ -352,6 +353,11 @@ export function createEditor(access, { changed, saved, discarded, visit }) {
       compare(draft, version);
       draw();
       if (draft === current() && draft.theirs) showConflict();
+    },
+    // Ends the review of a restore, if that version can no longer be restored.
+    withdraw(hex, revisions) {
+      const draft = drafts.get(keyLink(hex));
+      if (draft && !draft.isSaving && !draft.isInDoubt && revisions.includes(draft.target?.revision)) end(draft);
     },
     create: (folder) => begin({ link: folderLink(folder), folder, name: nameOfHex(folder), ...typedDraft(ABSENT) }),
     edit: (hex, base) => begin({ link: keyLink(hex), hex, ...typedDraft(base) }),

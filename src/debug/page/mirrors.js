@@ -1,13 +1,13 @@
 // The hosts that mirror a folder, as `phalanx mirrors` lists them. cmd/phalanx/shared/mirrors/report.h defines their reports.
 // The node adds each report's `lag`, by the code that the CLI uses (src/mirrors).
 
+import { reportScopesOf } from './access.js';
 import { byId, setAttributes, setText } from './dom.js';
 import { UNKNOWN, count, duration, plural, revisionText } from './format.js';
-import { folderEnds, folderLink, hexOfName, keyLink, nameOfHex, percentEncoded, visible } from './names.js';
-import { fetchBody } from './requests.js';
+import { REPORTS, folderEnds, folderLink, foldersOf, keyLink, nameOfHex, percentEncoded, visible } from './names.js';
+import { fetchBody, session } from './requests.js';
 import { createTable } from './table.js';
 
-const REPORTS = hexOfName('.phalanx-mirrors/');
 const TURNS = '/.phalanx-mirror-turns/'; // its keys are no reports
 
 // More rows would push the other panels off the screen, so the note below the table sums up the rest.
@@ -63,7 +63,7 @@ function judged(state, output, lag) {
 
 function reportOf({ value, has_lease: hasLease, lag }) {
   if (!hasLease) return unknown('the report has no lease, so no mirror keeps it; delete its key');
-  const { state: name, revision, target_revision: target, keys, verdict_at_ms: atMs, rejected_by: rejecter, cause, output } = parseOrNull(value) ?? {};
+  const { state: name, revision, target_revision: target, keys, verdict_at_ms: atMs, rejected_by: rejecter, cause, group, output } = parseOrNull(value) ?? {};
   const state = STATES.get(name);
   if (!state || ![revision, target, keys].every(Number.isInteger) || typeof output !== 'string') {
     return unknown('the key holds no report that this version understands');
@@ -71,7 +71,7 @@ function reportOf({ value, has_lease: hasLease, lag }) {
   const isUntried = name === 'rejected' && typeof rejecter === 'string';
   const ownText = (name === 'rejected' && CAUSES.get(cause)?.text) || state.text;
   const text = isUntried ? untriedText(rejecter, cause) : ownText.replace('#', revisionText(target));
-  return { ...judged({ ...state, text }, output, lag), lag, isUntried, revision, atMs: Number.isInteger(atMs) ? atMs : null };
+  return { ...judged({ ...state, text }, output, lag), lag, isUntried, takesTurns: Boolean(group), keys, revision, atMs: Number.isInteger(atMs) ? atMs : null };
 }
 
 function rowOf(item) {
@@ -94,16 +94,56 @@ const COLUMNS = [
   { name: 'output', head: 'last output', cell: ({ output }) => visible(output, '\n\t') || UNKNOWN },
 ];
 
-// A folder of reports shows the same table as the folder that they are about.
-const scopeOf = ({ hex }) => (hex.startsWith(REPORTS) ? hex : REPORTS + hex);
-
-const urlOf = (scope) => `debug/data?view=mirrors&prefix=${percentEncoded(scope)}`;
 const hasFailed = ({ state }) => state.rank === BAD.rank;
 const isMarkedBehind = ({ state }) => state.rank === BEHIND.rank;
 const hasLoaded = ({ state }) => state.rank === GOOD.rank;
 
 // Its grace period ends without any change in the store.
 const isInGrace = ({ lag }) => ['busy', 'recent'].includes(lag);
+
+// ---- The hosts of a place
+
+const urlOf = (scope) => `debug/data?view=mirrors&prefix=${percentEncoded(scope)}`;
+
+// The folders above a place whose hosts get its keys too. The hosts of `run KEY` report on the folder KEY/.
+function outerFoldersOf({ hex, isKey }) {
+  if (hex.startsWith(REPORTS)) return [];
+  return isKey ? foldersOf(`${hex}2f`) : foldersOf(hex).filter((folder) => folder !== hex);
+}
+
+// The readable reports of a folder and its subfolders. A folder of reports shows the same as the one that they are about.
+function innerScopesOf({ hex, isKey }) {
+  if (isKey) return [];
+  const own = hex.startsWith(REPORTS) ? hex : REPORTS + hex;
+  return mayRead(own) ? [own] : session.reportScopes.filter((scope) => scope.startsWith(own));
+}
+
+const mayRead = (scope) => session.reportScopes.some((readable) => scope.startsWith(readable));
+
+// The node compares a host of `run KEY` with the empty folder KEY/, so its `lag` says nothing about the key.
+async function fetchOuterHosts(folder, isOfKey) {
+  const { items, more } = await fetchBody(urlOf(REPORTS + folder));
+  const rows = rowsOf({ items: isOfKey ? items.map((item) => ({ ...item, lag: null })) : items });
+  return { rows: rows.filter(({ prefix, keys }) => prefix === folder && (!isOfKey || keys === 0)), more };
+}
+
+// Reports are compared with their folders, which needs scans. So a listing first finds the outer folders that have any.
+async function fetchHosts(place) {
+  const pages = [];
+  for (const folder of outerFoldersOf(place).filter((hex) => mayRead(REPORTS + hex))) {
+    const { entries, more } = await fetchBody(`debug/data?view=tree&prefix=${percentEncoded(REPORTS + folder)}`);
+    if (entries.length === 0) break;
+    if (!more && entries.every((entry) => entry.is_folder)) continue;
+    pages.push(await fetchOuterHosts(folder, !place.hex.startsWith(folder)));
+  }
+  for (const scope of innerScopesOf(place)) {
+    const body = await fetchBody(urlOf(scope));
+    pages.push({ rows: rowsOf(body), more: body.more });
+  }
+  return { rows: pages.flatMap(({ rows }) => rows), more: pages.some(({ more }) => more) };
+}
+
+const isInSubfolder = (place, { prefix }) => foldersOf(place.hex).some((folder) => folder !== prefix && folder.startsWith(prefix));
 
 // ---- The table
 
@@ -145,7 +185,7 @@ export function createMirrors(present) {
   const update = createTable(byId('mirrors-table'), COLUMNS, ({ hex }) => hex);
   const toggle = byId('mirrors-toggle');
   let reports = [];
-  let hasMore = false;
+  let remark = '';
   let isExpanded = false;
 
   // Returns the note.
@@ -158,7 +198,7 @@ export function createMirrors(present) {
     setText(toggle, isExpanded ? 'Show fewer' : `Show all ${count(rows.length)} mirrors`);
     setAttributes(toggle, { 'aria-expanded': String(isExpanded) });
     if (rows.length === 0) return null;
-    return `${now.isStale ? 'Stale: ' : ''}${summaryOf(rows)}${hasMore ? ' There are more: run phalanx mirrors.' : ''}`;
+    return `${now.isStale ? 'Stale: ' : ''}${summaryOf(rows)}${remark}`;
   }
 
   function redraw() {
@@ -171,11 +211,11 @@ export function createMirrors(present) {
   });
   return {
     ids: ['mirrors'],
-    isAllowed: (place, readable) => readable.some((span) => span.is_prefix && scopeOf(place).startsWith(span.key_hex)),
-    url: (place) => urlOf(scopeOf(place)),
-    show(body) {
-      reports = rowsOf(body);
-      hasMore = body.more;
+    fetch: fetchHosts,
+    show({ rows, more }, place) {
+      const mayBeLeftOut = rows.some((row) => row.takesTurns && isInSubfolder(place, row));
+      reports = rows;
+      remark = `${mayBeLeftOut ? ' Hosts of phalanx run leave out subfolders.' : ''}${more ? ' There are more: run phalanx mirrors.' : ''}`;
       return draw();
     },
     redraw,
@@ -187,17 +227,10 @@ export function createMirrors(present) {
 
 const ALERT_PAUSE_MS = 5000;
 
-// The prefixes of the reports that the user may read. None includes another.
-function scopesOf(readable) {
-  const prefixes = [...new Set(readable.filter((span) => span.is_prefix).map((span) => span.key_hex))];
-  if (prefixes.some((hex) => REPORTS.startsWith(hex))) return [REPORTS];
-  return prefixes.filter((hex) => hex.startsWith(REPORTS) && !prefixes.some((other) => other !== hex && hex.startsWith(other)));
-}
-
 async function fetchRows() {
   const { readable } = await fetchBody('debug/data?view=readable');
   const rows = [];
-  for (const scope of scopesOf(readable)) rows.push(...rowsOf(await fetchBody(urlOf(scope))));
+  for (const scope of reportScopesOf(readable)) rows.push(...rowsOf(await fetchBody(urlOf(scope))));
   return rows;
 }
 

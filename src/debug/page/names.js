@@ -40,6 +40,9 @@ export const folderEnds = (hex) => pairsOf(hex).flatMap((pair, i) => (pair === '
 // The folders that contain a key or a prefix, from the top, as the tree has them. A leading slash is a folder too.
 export const foldersOf = (hex) => pairsOf(hex).flatMap((pair, i) => (pair === '2f' ? [hex.slice(0, 2 * i + 2)] : []));
 
+// The folder of the hosts' reports.
+export const REPORTS = hexOfName('.phalanx-mirrors/');
+
 // For a command of the CLI. A key that might be misread even in quotes is written in hexadecimal.
 export function keyArgument(hex) {
   const name = nameOfHex(hex);

@@ -1,16 +1,17 @@
-// The bar that reports this page's last change, and offers to undo it. Undo is a compare-and-swap too, so it never
-// overwrites a later change.
+// The bar that reports this page's last change, follows it to the hosts (rollout.js), and offers to undo it. Undo is a
+// compare-and-swap too, so it never overwrites a later change.
 
 import { byId, element, setAttributes } from './dom.js';
 import { count, dayAndClock } from './format.js';
 import { clientOf } from './locks.js';
-import { folderLink, keyLink, nameOfHex } from './names.js';
+import { folderLink, keyLink, nameOfHex, visible } from './names.js';
 import { ABSENT, fetchVersionAfter, sendChange } from './requests.js';
+import { createRollout } from './rollout.js';
 
 /** @typedef {import('./requests.js').Version} Version */
 
 /**
- * A sentence that says who wrote a version, and when.
+ * A sentence that says who wrote a version, when, and why.
  * @type {(version: ?Version) => string}
  */
 export function describeChange(version) {
@@ -18,7 +19,8 @@ export function describeChange(version) {
   if (version.cause?.startsWith('lease-')) return `Its lease ended in revision ${version.revision}.`;
   const client = clientOf(version);
   const when = version.at_ms ? ` on ${dayAndClock(version.at_ms)}` : '';
-  return `It was ${version.deleted ? 'deleted' : 'written'}${client && ` by ${client}`}${when}, in revision ${version.revision}.`;
+  const why = version.message ? `, with the message \u201c${visible(version.message)}\u201d` : '';
+  return `It was ${version.deleted ? 'deleted' : 'written'}${client && ` by ${client}`}${when}, in revision ${version.revision}${why}.`;
 }
 
 // Returns the key's newest version, or null if the node cannot show it, and a sentence about its author.
@@ -47,9 +49,9 @@ const REASONS = {
 
 /**
  * Sentences that name the keys which a rollback leaves different, at most `most` for each reason.
- * @type {(differing: {key_hex: string, reason: string}[], most?: number) => string[]}
+ * @type {(differing: {key_hex: string, reason: string}[], most: number) => string[]}
  */
-export const describeDiffering = (differing, most = Infinity) => Object.entries(REASONS).flatMap(([reason, lead]) => {
+export const describeDiffering = (differing, most) => Object.entries(REASONS).flatMap(([reason, lead]) => {
   const names = differing.filter((key) => key.reason === reason).map(({ key_hex: hex }) => nameOfHex(hex));
   const rest = names.length > most ? `, and ${count(names.length - most)} more` : '';
   return names.length > 0 ? [`${lead}: ${names.slice(0, most).join(', ')}${rest}.`] : [];
@@ -64,11 +66,14 @@ const verbOf = ({ before, after }) => (after.deleted ? 'Deleted' : before.delete
  * @param {(hex: string, version: Version) => void} undone
  */
 export function createOutcome(undone) {
+  const rollout = createRollout();
   let offered = null; // what Undo does
   let isUndoing = false;
 
-  function say(link, lead, rest, { offer = null, tone = null } = {}) {
+  // `revision` is that of the write whose hosts the bar follows.
+  function say(link, lead, rest, { offer = null, tone = null, revision = null } = {}) {
     offered = offer;
+    rollout.follow(revision ? { hex: link.hex, revision } : null);
     setAttributes(byId('outcome'), { hidden: false, 'data-tone': tone });
     byId('outcome-text').replaceChildren(`${lead} `, element('a', { href: link.href }, nameOfHex(link.hex) || 'a new key'), rest);
     byId('outcome-undo').hidden = offer === null;
@@ -80,7 +85,7 @@ export function createOutcome(undone) {
   async function explainConflict({ hex, before }, revision, isInDoubt) {
     const { version, author } = await fetchAuthor(hex, revision);
     if (version && hasValueOf(version, before)) {
-      sayOfKey(hex, 'The change of', ` is undone. ${author}`);
+      sayOfKey(hex, 'The change of', ` is undone. ${author}`, { revision: version.revision });
       undone(hex, version);
     } else {
       sayOfKey(hex, isInDoubt ? 'The earlier attempt may have been applied:' : 'Not undone:', ` has changed again. ${author}`, { tone: 'bad' });
@@ -95,7 +100,7 @@ export function createOutcome(undone) {
         await explainConflict(change, revision, wasInDoubt);
       } else {
         const lock = before.is_lock && after.deleted ? ' If others wait for this lock, the key is now behind them.' : '';
-        sayOfKey(hex, 'Undid the change of', ` in revision ${revision}.${lock}`);
+        sayOfKey(hex, 'Undid the change of', ` in revision ${revision}.${lock}`, { revision });
         undone(hex, { ...before, revision, at_ms: null, message: '' });
       }
     } catch ({ message, isInDoubt: isNowInDoubt }) {
@@ -119,16 +124,19 @@ export function createOutcome(undone) {
   });
   byId('outcome-close').addEventListener('click', () => {
     byId('outcome').hidden = true;
+    rollout.follow(null);
     byId('crumbs').focus({ preventScroll: true });
   });
 
   return {
+    see: rollout.see,
     // Undo then follows the key's link. It does not get the focus itself, or a second Enter would undo the change.
     focus: () => byId('outcome-text').focus({ preventScroll: true }),
     /** @param {import('./editor.js').Change} change */
     saved(change) {
-      if (change.isOwn) sayOfKey(change.hex, verbOf(change), ` in revision ${change.after.revision}.`, { offer: () => undo(change) });
-      else sayOfKey(change.hex, 'The change is applied to', `. ${describeChange(change.after)}`);
+      const { revision } = change.after;
+      if (change.isOwn) sayOfKey(change.hex, verbOf(change), ` in revision ${revision}.`, { offer: () => undo(change), revision });
+      else sayOfKey(change.hex, 'The change is applied to', `. ${describeChange(change.after)}`, { revision });
     },
     /** @param {import('./editor.js').Discarded} draft */
     discarded: (draft) => say({ hex: draft.hex, href: draft.link }, 'Discarded the draft of', '.', { offer: () => revive(draft) }),
@@ -138,7 +146,7 @@ export function createOutcome(undone) {
       const lead = until ? `${isPartial ? 'Partly undid' : 'Undid'} revision ${until} of` : isPartial ? 'Partly rolled' : 'Rolled';
       const target = until ? '' : ` back to revision ${at}`;
       const sentences = [author ? `${target}. ${author}` : `${target}, in revision ${revision}.`, ...describeDiffering(differing, BAR_NAMES_MAX)];
-      say({ hex, href: folderLink(hex) }, lead, sentences.join(' '), { offer: author ? null : offer, tone: isPartial ? 'warn' : null });
+      say({ hex, href: folderLink(hex) }, lead, sentences.join(' '), { offer: author ? null : offer, tone: isPartial ? 'warn' : null, revision });
     },
   };
 }

@@ -5,11 +5,9 @@ import { byId, element, keep, setText } from './dom.js';
 import { count, iso } from './format.js';
 import { clientOf, createMessage } from './locks.js';
 import { keyCell, percentEncoded } from './names.js';
+import { PART_ROWS, moreText } from './parts.js';
 import { ABSENT, fetchBody } from './requests.js';
 import { createHiddenNote, deletionOf } from './versions.js';
-
-// One click loads at most so many more changes of a revision.
-const REST_STEP = 100;
 
 /**
  * One key's change, under a line that names it.
@@ -49,8 +47,8 @@ function pageOfChanges(body) {
   return { rows, older: `&before=${rows.at(-1).revision}` };
 }
 
-async function loadRest(hex, row) {
-  for (const wanted = row.changes.length + REST_STEP; row.restCount > 0 && row.changes.length < wanted;) {
+async function loadRest(hex, row, wanted = row.changes.length + PART_ROWS) {
+  while (row.restCount > 0 && row.changes.length < wanted) {
     const [part] = pageOfChanges(await fetchBody(urlOf(hex, row.rest))).rows;
     if (part?.revision !== row.revision) throw new Error('that revision is no longer in the history');
     Object.assign(row, part, { changes: [...row.changes, ...part.changes] });
@@ -84,10 +82,9 @@ function createRevision({ revision, changes, restCount }, { rollBack, showRest }
 function updateRevision(item, { changes, restCount }, mayRollBack) {
   const [list, more] = [...item.children].slice(-2);
   item.querySelector('.for-editing').hidden = !mayRollBack;
-  list.append(...changes.slice(list.children.length).map(createChange));
-  const rest = changes.length + restCount - list.children.length;
-  more.hidden = rest === 0;
-  setText(more, rest > REST_STEP ? `Show ${REST_STEP} of ${count(rest)} more` : `Show ${rest} more`);
+  keep(list, [...changes.entries()], ([i, { hidden }]) => `${i} ${hidden}`, ([, change]) => createChange(change), () => {});
+  more.hidden = restCount === 0;
+  setText(more, moreText(restCount));
 }
 
 function noteOn({ rows, older }, compacted) {
@@ -154,6 +151,18 @@ export function createRevisions(rollBack, mayRollBack) {
     Object.assign(page, { rows: [...page.rows, ...rows], older });
   }
 
+  // The other pages may be hidden by now. After a failure, the list has only what was loaded again.
+  async function loadAgain(page) {
+    const fresh = pageOfChanges(newest.body);
+    const counts = new Map(page.rows.map(({ revision, changes }) => [revision, changes.length]));
+    try {
+      while (fresh.older !== null && fresh.rows.length < page.rows.length) await loadOlder(fresh);
+      for (const row of fresh.rows) await loadRest(newest.hex, row, counts.get(row.revision) ?? 0);
+    } finally {
+      Object.assign(page, fresh);
+    }
+  }
+
   // Goes back to the first page.
   function fold() {
     extended = null;
@@ -174,5 +183,6 @@ export function createRevisions(rollBack, mayRollBack) {
       return draw();
     },
     fold,
+    refresh: () => extended && extend(loadAgain),
   };
 }

@@ -7,6 +7,7 @@ import { byId, element, setAttributes, setText } from './dom.js';
 import { count, plural } from './format.js';
 import { keyArgument, nameOfHex } from './names.js';
 import { describeDiffering, describeFailure, describeRefusal, fetchAuthor } from './outcome.js';
+import { PART_ROWS, showInParts } from './parts.js';
 import { ABSENT, fetchRollback, sendRollback } from './requests.js';
 import { createKeyChange } from './revisions.js';
 
@@ -31,7 +32,7 @@ function summaryOf({ changes, differing }) {
     .map(([action, number]) => `${count(number)} to ${action}`);
   const nothing = differing.length > 0 ? 'This can change no key.' : 'The folder already has these values.';
   const lead = changes.length === 0 ? nothing : `This changes ${plural(changes.length, 'key')} in one revision: ${counts.join(', ')}.`;
-  return [lead, ...describeDiffering(differing)].join(' ');
+  return [lead, ...describeDiffering(differing, PART_ROWS)].join(' ');
 }
 
 const createDiff = (change) => (change.old === change.new
@@ -58,17 +59,23 @@ function isApplied(reviewed, plan) {
   return !reviewed.changes.some(({ key_hex: hex }) => open.has(hex));
 }
 
-// The names appear at once, and the authors one request at a time.
-async function showWritten(keys, revision) {
-  const rows = keys.map(({ hex }) => createKeyChange({ key_hex: hex }, '', element('div')));
-  setText(byId('rollback-since-title'), `${plural(keys.length, 'key has', 'keys have')} changed since your review:`);
-  byId('rollback-since-changes').replaceChildren(...rows);
+async function addAuthors(rows, keys, revision) {
   for (const [i, { hex, value }] of keys.entries()) {
     const { version, author } = await fetchAuthor(hex, revision);
     if (!rows[i].isConnected) return;
     const older = value === null ? ABSENT : { ...ABSENT, deleted: false, value };
     rows[i].replaceWith(createKeyChange({ key_hex: hex }, author, version ? createComparison(hex, older, version) : null));
   }
+}
+
+// The names appear at once, and the authors one request at a time.
+function showWritten(keys, revision) {
+  setText(byId('rollback-since-title'), `${plural(keys.length, 'key has', 'keys have')} changed since your review:`);
+  showInParts(byId('rollback-since-changes'), keys, (part) => {
+    const rows = part.map(({ hex }) => createKeyChange({ key_hex: hex }, '', element('div')));
+    addAuthors(rows, part, revision);
+    return rows;
+  });
 }
 
 // ---- The review
@@ -86,7 +93,8 @@ export function createRollback(done) {
     setText(byId('rollback-title'), until ? `Undo revision ${until} of ${nameOfHex(hex)}` : `Roll ${nameOfHex(hex)} back to revision ${at}`);
     setText(byId('rollback-summary'), plan ? summaryOf(plan) : problem ? '' : 'Comparing\u2026');
     setText(byId('rollback-command'), `phalanx cp ${folder} ${folder} -rev ${at} -delete`);
-    byId('rollback-command').parentNode.hidden = Boolean(until || plan?.is_emptying) || folder.startsWith('-hex');
+    const wouldFail = Boolean(until || plan?.is_emptying) || folder.startsWith('-hex') || problem.includes('hidden from this user');
+    byId('rollback-command').parentNode.hidden = wouldFail;
     setText(byId('rollback-problem'), problem);
     setText(byId('rollback-next'), isSaving ? 'Rolling back\u2026' : 'Roll back');
     setAttributes(byId('rollback-next'), { 'aria-disabled': isSaving || !plan?.changes.length });
@@ -108,7 +116,7 @@ export function createRollback(done) {
       rollback.problem = `The folder cannot be rolled back: ${error.message}.`;
     }
     if (rollback !== current) return;
-    byId('rollback-changes').replaceChildren(...(rollback.plan?.changes ?? []).map(createRow));
+    showInParts(byId('rollback-changes'), rollback.plan?.changes ?? [], (part) => part.map(createRow));
     draw();
   }
 
@@ -120,8 +128,8 @@ export function createRollback(done) {
     if (rollback !== current || !plan) return;
     if (isInDoubt && isApplied(reviewed, plan)) {
       end();
-      const { author } = await fetchAuthor(reviewed.changes[0].key_hex, plan.revision);
-      done({ ...goal, revision: plan.revision, differing: plan.differing, author });
+      const { version, author } = await fetchAuthor(reviewed.changes[0].key_hex, plan.revision);
+      done({ ...goal, revision: version?.revision || plan.revision, differing: plan.differing, author });
       return;
     }
     rollback.problem = describeRefusal(isInDoubt, 'the folder has changed since the review');
@@ -164,7 +172,11 @@ export function createRollback(done) {
 
   byId('rollback-next').addEventListener('click', (event) => event.detail <= 1 && commit());
   byId('rollback-cancel').addEventListener('click', cancel);
-  byId('rollback').addEventListener('keydown', (event) => event.key === 'Escape' && cancel());
+  byId('rollback').addEventListener('keydown', (event) => {
+    if (event.repeat || event.isComposing) return;
+    if (event.key === 'Escape') cancel();
+    if (event.key === 'Enter' && event.target === byId('rollback-message')) commit();
+  });
 
   return {
     /** @param {Goal} goal */
@@ -173,6 +185,8 @@ export function createRollback(done) {
       byId('rollback-message').value = '';
       review(current);
     },
+    // The review has old values, which may be hidden by now.
+    refresh: () => current === null || current.isSaving || current.isInDoubt || review(current),
     // A commit in flight stays on the screen, so that its result is seen.
     leave: () => current?.isSaving || end(),
   };

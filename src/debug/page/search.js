@@ -29,7 +29,7 @@ export function createSearch(hasDraft) {
   const show = createRows(byId('matches'), { toggle: () => {}, leaveUpward: () => field.focus() });
   let selected = { hex: '', isKey: false };
   let folder = ''; // of the selection, when the search began
-  let search = null; // { text, prefix, isDeleted, entries, scanned, next, error, isRunning }
+  let search = null; // { text, prefix, isDeleted, entries, scanned, next, pageCount, error, isRunning }
   let timer = 0;
 
   function rowOf(entry) {
@@ -57,6 +57,7 @@ export function createSearch(hasDraft) {
     try {
       const page = await fetchBody(`debug/data?view=${current.isDeleted ? 'deleted' : 'search'}&prefix=${prefix}&text=${text}&start=${start}`);
       Object.assign(current, { entries: [...current.entries, ...page.entries], scanned: current.scanned + page.scanned, next: page.next_hex });
+      current.pageCount += 1;
     } catch (error) {
       current.error = error;
     }
@@ -70,13 +71,14 @@ export function createSearch(hasDraft) {
     draw();
   }
 
-  // The old matches stay until the new ones are there, and so does the focus.
+  // Loads as many pages as before. The old matches stay until the new ones are there, and so does the focus.
   async function repeat() {
     const old = search;
     if (old === null || old.isRunning) return;
-    const fresh = { ...old, entries: [], scanned: 0, next: '', error: null };
-    await fetchMatches(fresh);
-    if (search === old) search = fresh;
+    const fresh = { ...old, entries: [], scanned: 0, next: '', pageCount: 0, error: null };
+    do await fetchMatches(fresh);
+    while (search === old && fresh.next && !fresh.error && fresh.pageCount < old.pageCount);
+    if (search === old && !old.isRunning) search = fresh;
     draw();
   }
 
@@ -84,7 +86,7 @@ export function createSearch(hasDraft) {
     clearTimeout(timer);
     if (search === null) folder = foldersOf(selected.hex).at(-1) ?? '';
     const [text, prefix] = [soughtIn(field.value), isScoped.checked ? folder : ''];
-    search = text === '' ? null : { text, prefix, isDeleted, entries: [], scanned: 0, next: '' };
+    search = text === '' ? null : { text, prefix, isDeleted, entries: [], scanned: 0, next: '', pageCount: 0 };
     if (search === null) draw();
     else await proceed(search);
   }

@@ -32,7 +32,7 @@ function createDetails(version, hex) {
 
 // How the value differs from the version before, and the value itself on request.
 function bodyOf(version, older, hex) {
-  if (version.deleted) return older?.hidden ? [] : undoOf(version, hex);
+  if (version.deleted) return older?.hidden || older?.has_lease_ended ? [] : undoOf(version, hex);
   if (version.hidden) return [createHiddenNote('The value is')];
   return [...(older && !older.deleted && !older.hidden ? [loadComparison(hex, older, version)] : []), createDetails(version, hex)];
 }
@@ -50,9 +50,9 @@ function createRestoreButton(restore) {
 }
 
 // The time is in UTC, as `phalanx get -time` takes it.
-function createVersion({ version, older, hex }, restore) {
+function createVersion({ version, older, hex, lacksLease }, restore) {
   const hasValue = !version.deleted && !version.hidden;
-  const canRestore = hasValue && !isBinary(version);
+  const canRestore = hasValue && !isBinary(version) && !lacksLease;
   const head = element(
     'p',
     {},
@@ -62,6 +62,7 @@ function createVersion({ version, older, hex }, restore) {
     element('span', {}, clientOf(version)),
     createMessage(version),
     hasValue ? element('span', { class: 'dim' }, bytes(version.value_bytes)) : null,
+    lacksLease ? element('span', { class: 'dim' }, 'its lease has ended') : null,
     ...(canRestore ? createRestoreButton(() => restore(version)) : []),
   );
   return element('li', {}, head, ...bodyOf(version, older, hex));
@@ -69,16 +70,25 @@ function createVersion({ version, older, hex }, restore) {
 
 const urlOf = (hex, before = '') => `debug/data?view=versions&prefix=${percentEncoded(hex)}&before=${before}`;
 
-// Calls restore() with a version of the list.
-export function createVersions(restore) {
+// A row is drawn again if any of this changes.
+const stateOfRow = ({ hex, version, older, lacksLease }) => [hex, version.hidden, older?.hidden, older?.has_lease_ended, lacksLease, version.revision].join(' ');
+
+// A key's first version has the number 1.
+function noteOnVersions({ versions, more }) {
+  if (versions.length === 0) return 'The history has no key of exactly this name.';
+  return more || versions.at(-1).version === 1 ? '' : 'Older versions were compacted.';
+}
+
+// Calls restore() with a version of the list, and withdraw() with the key and the revisions that cannot be restored.
+export function createVersions(restore, withdraw) {
   let newest = null; // { hex, versions, more }
   let extended = null; // likewise, once the user has asked for older versions
   let isLoading = false;
 
   // An extended list takes new versions only if none is missing between them. Otherwise, it stays as the user reads it.
   function takeNewVersions() {
-    const joint = newest.versions.findIndex(({ revision }) => revision === extended.versions[0].revision);
-    if (joint >= 0) extended.versions = [...newest.versions.slice(0, joint), ...extended.versions];
+    const joint = newest.versions.findIndex(({ revision }) => revision === extended.versions[0]?.revision);
+    if (joint >= 0) extended.versions = [...newest.versions, ...extended.versions.slice(newest.versions.length - joint)];
     return joint >= 0;
   }
 
@@ -86,13 +96,16 @@ export function createVersions(restore) {
   function draw() {
     const isCurrent = !extended || takeNewVersions();
     const { hex, versions, more } = extended ?? newest;
+    // A deleted key is restored with its old lease, and an existing one keeps its own.
+    const rowOf = (version, i) => ({ version, older: versions[i + 1], hex, lacksLease: version.has_lease_ended && newest.versions[0]?.deleted });
     // The last one is only compared with, until the next page is loaded.
-    const rows = versions.map((version, i) => ({ version, older: versions[i + 1], hex })).slice(0, more ? -1 : undefined);
+    const rows = versions.map(rowOf).slice(0, more ? -1 : undefined);
     const update = (item, row) => item.classList.toggle('is-current', row === rows[0] && isCurrent);
-    keep(byId('versions-list'), rows, ({ version }) => `${hex} ${version.revision}`, (row) => createVersion(row, restore), update);
+    keep(byId('versions-list'), rows, stateOfRow, (row) => createVersion(row, restore), update);
+    withdraw(hex, rows.filter((row) => row.version.hidden || row.lacksLease).map(({ version }) => version.revision));
     byId('versions-older').hidden = !more;
     byId('versions-newest').hidden = isCurrent;
-    return versions.length === 0 ? 'The history has no key of exactly this name.' : '';
+    return noteOnVersions({ versions, more });
   }
 
   async function loadOlder(list) {
@@ -100,15 +113,25 @@ export function createVersions(restore) {
     Object.assign(list, { versions: [...list.versions, ...versions], more });
   }
 
-  async function extend() {
+  async function extend(load) {
     if (isLoading) return;
     const list = extended ?? { ...newest };
     [extended, isLoading] = [list, true];
-    const problem = await loadOlder(list).then(() => '', (error) => `Failed to load: ${error.message}.`);
+    const problem = await load(list).then(() => '', (error) => `Failed to load: ${error.message}.`);
     isLoading = false;
     if (list !== extended) return;
-    draw();
-    setText(byId('versions-note'), problem);
+    const note = draw();
+    setText(byId('versions-note'), problem || note);
+  }
+
+  // The older pages may be hidden or compacted by now. After a failure, the list has only what was loaded again.
+  async function loadAgain(list) {
+    const fresh = { ...newest };
+    try {
+      while (fresh.more && fresh.versions.length < list.versions.length) await loadOlder(fresh);
+    } finally {
+      Object.assign(list, fresh);
+    }
   }
 
   // Goes back to the first page.
@@ -116,7 +139,7 @@ export function createVersions(restore) {
     extended = null;
   }
 
-  byId('versions-older').addEventListener('click', extend);
+  byId('versions-older').addEventListener('click', () => extend(loadOlder));
   byId('versions-newest').addEventListener('click', () => {
     fold();
     setText(byId('versions-note'), draw());
@@ -130,5 +153,6 @@ export function createVersions(restore) {
       return draw();
     },
     fold,
+    refresh: () => extended && extend(loadAgain),
   };
 }

@@ -108,6 +108,22 @@ class DataTab(Firefox if os.environ.get("PHALANX_BROWSER") == "firefox" else Bro
         return self.evaluate(f"{visible(selector + ' :is(.is-del, .is-ins)')}"
                              ".map((row) => (row.matches('.is-del') ? '-' : '+') + row.textContent)")
 
+    def is_in_sight(self, selector):
+        return self.evaluate(f"{visible(selector)}.map((node) => node.getBoundingClientRect())"
+                             ".some((box) => box.top >= 0 && box.bottom <= innerHeight)")
+
+    def expect_whole_words(self, selector):
+        """At 1,280 pixels, no line of these links ends within a word."""
+        self.resize(1280)
+        broken = self.evaluate(f"""{visible(selector)}.flatMap(({{ firstChild: text }}) =>
+            [...text.data.matchAll(/\\S+/g)].filter(({{ 0: word, index }}) => {{
+                const range = new Range();
+                range.setStart(text, index);
+                range.setEnd(text, index + word.length);
+                return range.getClientRects().length > 1;
+            }}).map(([word]) => word))""")
+        expect(self.is_shown(selector) and broken == [], selector, broken)
+
     def expect_to_fit(self):
         for width in (360, 1440):
             self.resize(width)

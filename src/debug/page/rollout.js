@@ -1,0 +1,91 @@
+// The outcome bar's line about the hosts: who is trying the change, how many have it, or who has rejected it and why.
+// The page judges nothing. `phalanx dashboard -edit` does, with the code of -wait (cmd/phalanx/monitoring/dashboard_rollouts.h).
+
+import { byId, element, setAttributes } from './dom.js';
+import { count, plural } from './format.js';
+import { visible } from './names.js';
+import { fetchRollout } from './requests.js';
+
+// The bar stays on the screen, so it must not grow with the fleet.
+const NAMES_MAX = 3;
+
+const OBSTACLES = {
+  overwritten: 'Another client has changed it since, so the hosts get that change instead.',
+  other_cluster: 'The cluster was restored or replaced since, so the hosts may not get this change.',
+  unknown: 'phalanx dashboard no longer follows this change. Run phalanx mirrors to see the hosts.',
+};
+
+// A host may have several mirrors.
+function namesOf(hosts) {
+  const names = [...new Set(hosts.map(({ name }) => visible(name)))];
+  const rest = names.length > NAMES_MAX ? `, and ${count(names.length - NAMES_MAX)} more` : '';
+  return `${names.slice(0, NAMES_MAX).join(', ')}${rest}`;
+}
+
+// The first host that has failed by itself has the reason. One that waits says why.
+function describeHosts({ total, loaded, hosts }) {
+  const [failed, untried, unknown, trying, waiting] = ['failed', 'untried', 'unknown', 'trying', 'waiting']
+    .map((state) => hosts.filter((host) => host.state === state));
+  const [worst] = [...failed, ...untried, ...unknown];
+  const lists = { 'Also failed': failed.slice(1), 'Trying it': trying, 'No verdict yet': waiting };
+  const sentences = [
+    worst && `${visible(worst.name)}: ${visible(worst.phrase)}.`,
+    `${count(loaded)} of ${plural(total, 'host')} loaded the change.`,
+    ...Object.entries(lists).map(([lead, some]) => some.length > 0 && `${lead}: ${namesOf(some)}.`),
+  ];
+  return { text: sentences.filter(Boolean).join(' '), output: worst?.output };
+}
+
+// Returns { text, output, tone, isFinal }. Without a text, the bar says nothing about hosts.
+function viewOf(rollout, hadHosts) {
+  const { outcome, total, problem, left_out: leftOut } = rollout;
+  if (!total && leftOut) {
+    const reason = 'phalanx run leaves out subfolders, and keys that are not named like variables';
+    return { text: `The programs of ${visible(leftOut)} do not get this change: ${reason}.`, tone: 'open', isFinal: true };
+  }
+  if (!total && !hadHosts) return { isFinal: !problem };
+  if (problem) return { text: `The hosts' reports could not be read: ${problem}.`, tone: 'open' };
+  if (OBSTACLES[outcome]) return { text: OBSTACLES[outcome], tone: 'failed', isFinal: true };
+  return { ...describeHosts(rollout), tone: outcome === 'failing' ? 'failed' : outcome, isFinal: ['failed', 'loaded'].includes(outcome) };
+}
+
+export function createRollout() {
+  let followed = null; // { hex, revision, hadHosts, isAsking, askedState }
+  let present = null;
+  let drawn = ''; // a screen reader would repeat the same text
+
+  function draw({ text = '', output = '', tone = null }) {
+    setAttributes(byId('outcome'), { 'data-hosts': tone });
+    if (drawn === text + output) return;
+    drawn = text + output;
+    const lines = [text && element('span', {}, text), output && element('samp', { tabindex: 0 }, visible(output, '\n\t'))];
+    byId('outcome-hosts').replaceChildren(...lines.filter(Boolean));
+  }
+
+  // Each report is a write, so nothing is new while the store stays as it is.
+  async function ask() {
+    const change = followed;
+    if (!change || change.isAsking || change.askedState === present) return;
+    Object.assign(change, { isAsking: true, askedState: present });
+    const rollout = await fetchRollout(change).catch(({ status, message }) => (status ? { outcome: 'unknown' } : { problem: message }));
+    if (change !== followed) return;
+    const view = viewOf(rollout, change.hadHosts);
+    Object.assign(change, { isAsking: false, hadHosts: Boolean(view.text) }, rollout.problem && { askedState: undefined });
+    if (view.isFinal) followed = null;
+    draw(view);
+  }
+
+  return {
+    /** @param {?{hex: string, revision: number}} write  null: the bar is about no write */
+    follow(write) {
+      followed = write && { ...write };
+      draw({});
+      ask();
+    },
+    /** @param {import('./data.js').State} state */
+    see(state) {
+      present = state;
+      ask();
+    },
+  };
+}
