@@ -1,7 +1,7 @@
 """Keeps one TLS connection's error from failing another.
 
-Python 3.13 leaves a system error such as EPIPE in OpenSSL's error queue, which all connections of a
-thread share. It then raises that error again for the next connection that has to wait for data."""
+Python leaves a system error such as EPIPE in OpenSSL's error queue, which all connections of a thread share. It then
+raises that error again for the next connection that has to wait. Python 3.15.1 still does so in send()."""
 
 import _ssl
 import ctypes
