@@ -15,18 +15,22 @@ from support.cluster import STEADY, reserve_port
 from support.etcd_member import Member, bootstrap
 from support.issuer import PAST, Issuer
 from support.keyed import launch
-from support.story import wait_until
+from support.story import long_test, wait_until
 from support.unattended import RIGHTS, Admin, Unattended
 
 # These have no job and no files to look after, so a refused user ends them.
 ENDED_BY_A_REFUSAL = "waiter", "observer", "watch", "keep-alive", "push", "import"
 
 
-def event(happen):
+def event(happen, mark=test):
     def run(story):
         happen(story).expect_all_work()
     run.__name__ = f"commands_outlast_{happen.__name__}"
-    return test(run)
+    return mark(run)
+
+
+def long_event(happen):
+    return event(happen, long_test)
 
 
 def root_of(story, *servers):
@@ -95,7 +99,7 @@ def a_partitioned_member_and_return_when_it_serves(story):
     return commands
 
 
-@event
+@long_event
 def a_partitioned_leader_behind_a_load_balancer(story):
     cluster = story.cluster(3, BCRYPT_COST=4).start()
     leader = cluster.leader()

@@ -9,7 +9,7 @@ from support import expect, main, test
 from support.backup import SHIFTED_UPTIME, Clock
 from support.example_scene import CLIENTS, COUNTER, Scene, put_own_key
 from support.examples import Writer, examples
-from support.story import wait_until
+from support.story import long_test, wait_until
 
 BUMP = 10**9
 SESSION_WINDOW = 256
@@ -124,20 +124,23 @@ def a_fork(story):
     return scene
 
 
-FAULTS = [a_rolling_restart, kill_9, a_powered_off_host, a_partitioned_node, a_restore, an_expired_session, a_fork]
+FAULTS = [a_rolling_restart, kill_9, a_partitioned_node, a_restore, a_fork]
+LONG_FAULTS = [a_powered_off_host, an_expired_session]
 
 
-def add_test(fault):
+def as_test(fault):
     def run(story):
         scene = fault(story)
         scene.expect_service()
         scene.expect_exact_history()
     run.__name__ = f"the_examples_survive_{fault.__name__}"
-    test(run)
+    return run
 
 
 for each in FAULTS:
-    add_test(each)
+    test(as_test(each))
+for each in LONG_FAULTS:
+    long_test(as_test(each))
 
 if __name__ == "__main__":
     main()

@@ -241,7 +241,7 @@ def work_until_followed(mesh, busy):
     raise AssertionError(f"all work in {busy}, and the leader is elsewhere")
 
 
-@test
+@long_test
 def the_leader_follows_the_load(story):
     mesh = Mesh(story, LEADER_MOVE_S=3)
     mesh.wait_until_all_follow()

@@ -9,7 +9,7 @@ from support.cluster import reserve_port
 from support.may_stop import expect_yes
 from support.overwrites import copies
 from support.shell import Shell
-from support.story import wait_until
+from support.story import long_test, wait_until
 from support.volumes import PATIENCE_S, Volumes
 
 VOLUME_MB = 192
@@ -40,7 +40,7 @@ def filled_with_history(story, live_mb):
     return volumes
 
 
-@test
+@long_test
 def overwrites_leave_space_for_a_snapshot_a_recovery_and_a_restore(story):
     volumes = with_live_data(story, 10)
     volumes.overwrite(VOLUME_MB)
