@@ -136,6 +136,35 @@ static void tell_leader(struct server *s, const struct node_status *was,
                      was->leader_name);
 }
 
+/* ---- Failovers ------------------------------------------------------------------------------- */
+
+/* A leader that has stepped down may still send other messages, while writes already wait. */
+void server__events_message(struct server *s, const struct raft_message *message) {
+    bool is_of_leader = message->kind == RAFT_HEARTBEAT || message->kind == RAFT_APPEND;
+    if (!is_of_leader || message->term < replica_raft(s->replica)->term)
+        return;
+    s->followed = message->from;
+    s->followed_at_ms = clock_ms();
+}
+
+void server__events_takeover(struct server *s) {
+    if (s->followed == 0 || !replica_leads(s->replica))
+        return;
+    const struct raft_status *raft = replica_raft(s->replica);
+    const struct raft_member *followed =
+        raft_configuration_find(replica_configuration(s->replica), s->followed);
+    bool is_voter = followed && (followed->rights & RAFT_VOTER_NEW) != 0;
+    const struct incidents_takeover takeover = {.successor = s->status.name,
+                                                .predecessor = is_voter ? followed->name : nullptr,
+                                                .term = raft->term,
+                                                .is_transfer = raft->transfer_term == raft->term,
+                                                .silent_ms = clock_ms() - s->followed_at_ms,
+                                                .at_ms = clock_unix_ms()};
+    s->followed = 0;
+    if (s->debug)
+        debug_tell_takeover(s->debug, &takeover);
+}
+
 /* ---- The disk -------------------------------------------------------------------------------- */
 
 #define EARLY_COMPACTION_LOG_MS 10000

@@ -75,7 +75,9 @@ static struct incidents_story story_of(const struct survey_result *result, uint6
                                                   .change_count = t ? t->change_count : 0,
                                                   .changes = t ? t->changes : NULL,
                                                   .fact_count = t ? t->fact_count : 0,
-                                                  .facts = t ? t->facts : NULL};
+                                                  .facts = t ? t->facts : NULL,
+                                                  .identity = asked->member->identity,
+                                                  .contacts = t ? &t->contacts : nullptr};
     }
     return incidents_tell(witnesses, result->count, from_ms);
 }
@@ -133,8 +135,9 @@ static void put_clients(struct json *j, const struct survey_result *result) {
 
 /* ---- Members --------------------------------------------------------------------------------- */
 
-static void put_down_times(struct json *j, const struct testimony *t,
-                           const struct series_range *range) {
+static void put_down_times(struct json *j, const struct survey_member *asked,
+                           const struct incidents_story *story, const struct series_range *range) {
+    const struct testimony *t = asked->testimony;
     json_open(j, "down", '[');
     for (size_t i = 0; i + 1 < t->change_count; i++) {
         const struct incidents_change *change = &t->changes[i];
@@ -142,20 +145,22 @@ static void put_down_times(struct json *j, const struct testimony *t,
             change[1].at_ms < range->from_ms)
             continue;
         json_open(j, NULL, '{');
-        put_span(j, change->at_ms, change[1].at_ms);
+        uint64_t until_ms = change[1].at_ms;
+        put_span(j, incidents_down_from_ms(story, asked->member->name, change->at_ms, until_ms),
+                 until_ms);
         json_close(j, '}');
     }
     json_close(j, ']');
 }
 
 static void put_member(struct json *j, const struct survey_member *asked,
-                       const struct series_range *range) {
+                       const struct incidents_story *story, const struct series_range *range) {
     json_open(j, NULL, '{');
     json_text(j, "id", asked->member->name);
     json_bool(j, "self", asked->member->is_self);
     if (asked->testimony) {
         json_bool(j, "is_cut", asked->testimony->is_cut);
-        put_down_times(j, asked->testimony, range);
+        put_down_times(j, asked, story, range);
         json_bool(j, "is_load_withheld", asked->is_load_withheld);
         debug__put_load(j, &asked->testimony->load);
     } else {
@@ -175,7 +180,7 @@ void debug__print_cluster(const struct survey_result *result, const struct serie
     put_clients(&j, result);
     json_open(&j, "members", '[');
     for (size_t i = 0; i < result->count; i++)
-        put_member(&j, &result->members[i], range);
+        put_member(&j, &result->members[i], &story, range);
     json_close(&j, ']');
     json_close(&j, '}');
     text_put(w, "\n");

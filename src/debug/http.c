@@ -239,6 +239,12 @@ void debug_tell(struct debug_server *server, enum debug_level level, const char 
     hub_tell(&server->hub, &event);
 }
 
+void debug_tell_takeover(struct debug_server *server, const struct incidents_takeover *takeover) {
+    struct incidents_fact failover;
+    if (incidents_find_failover(takeover, &failover))
+        survey_announce(server->survey, &failover);
+}
+
 void debug_take_note(struct debug_server *server, uint64_t member, struct bytes note) {
     survey_take_note(server->survey, member, note);
 }

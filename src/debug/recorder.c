@@ -25,9 +25,10 @@ struct recorder {
     struct debug_server_config config;
     struct hub *hub;
     pthread_mutex_t mutex;
-    struct series *series;         /* under the mutex, as are the next two */
+    struct series *series;         /* under the mutex, as are the next three */
     struct node_findings findings; /* of the last sample */
     uint64_t findings_at_ms;
+    struct incidents_contacts contacts; /* only the sampler writes them */
 
     struct worker sampler;
     struct node_report report; /* the sampler's own, as all up to the saver */
@@ -36,6 +37,8 @@ struct recorder {
     uint64_t load_due_ms;          /* when the next load is to be kept */
     struct incidents_change state; /* the last one recorded, and when it was last seen */
     uint64_t state_seen_ms;        /* the same moment by clock_ms(); 0: not in this process */
+    bool has_new_contacts;         /* the last recorded state lists other members */
+    uint64_t ran_until_ms;         /* the last sample of the previous process; 0: there is none */
     uint64_t event_number;         /* events of the timeline up to here are in the series */
 
     struct worker saver;
@@ -53,9 +56,10 @@ static void unlock(struct recorder *recorder) {
 
 /* ---- The sampler --------------------------------------------------------------------------- */
 
+/* The contacts follow the state in its note, so that a restart does not forget who was absent. */
 static void record_state(struct recorder *recorder, enum incidents_state state, uint64_t at_ms) {
-    uint8_t note[16];
-    bool is_new = state != recorder->state.state;
+    uint8_t note[16 + sizeof recorder->contacts];
+    bool is_new = state != recorder->state.state || recorder->has_new_contacts;
     if (recorder->state.state == INCIDENTS_UNKNOWN && state != INCIDENTS_SERVING)
         return; /* waiting for the first leader is no outage */
     recorder->state = (struct incidents_change){at_ms, state};
@@ -63,8 +67,17 @@ static void record_state(struct recorder *recorder, enum incidents_state state, 
         return;
     struct wire_writer w = wire_writer_of(note, sizeof note);
     testimony_put_change(&w, recorder->state);
+    testimony_put_contacts(&w, &recorder->contacts);
+    recorder->has_new_contacts = false;
     lock(recorder);
     series_add_note(recorder->series, SERIES_STATES, bytes_of(note, w.len));
+    unlock(recorder);
+}
+
+static void take_contacts(struct recorder *recorder) {
+    lock(recorder);
+    recorder->has_new_contacts |=
+        incidents_contacts_update(&recorder->contacts, &recorder->report, recorder->ran_until_ms);
     unlock(recorder);
 }
 
@@ -75,6 +88,8 @@ static void take_state(struct recorder *recorder, const struct node_status *stat
     if (recorder->state_seen_ms != 0 && clock_ms() - recorder->state_seen_ms > STALL_MS)
         record_state(recorder, INCIDENTS_DOWN, recorder->state.at_ms);
     recorder->state_seen_ms = clock_ms();
+    if (status->voter_count > 0) /* otherwise the report does not list the members */
+        take_contacts(recorder);
     record_state(recorder, incidents_state_of(status, report), report->unix_ms);
 }
 
@@ -92,9 +107,9 @@ struct note {
     struct text_writer w;
 };
 
-static void begin_note(const struct recorder *recorder, struct note *note) {
+static void begin_note(struct note *note, uint64_t at_ms) {
     struct wire_writer at = wire_writer_of(note->data, sizeof note->data);
-    wire_put_u64(&at, recorder->report.unix_ms);
+    wire_put_u64(&at, at_ms);
     note->head = at.len;
     note->w = text_writer_of((char *)note->data + at.len, sizeof note->data - at.len);
 }
@@ -112,21 +127,25 @@ static void take_load(struct recorder *recorder) {
     if (clock_ms() < recorder->load_due_ms)
         return;
     recorder->load_due_ms = clock_ms() + NODE_LOAD_WINDOW_MS;
-    begin_note(recorder, &note);
+    begin_note(&note, recorder->report.unix_ms);
     debug__print_past_load(&recorder->report, &note.w);
     add_note(recorder, SERIES_LOADS, &note);
 }
 
+static void add_past_finding(struct recorder *recorder, const struct node_finding *finding,
+                             uint64_t at_ms) {
+    struct note note;
+    begin_note(&note, at_ms);
+    debug__print_past_finding(finding, at_ms, &note.w);
+    add_note(recorder, SERIES_FINDINGS, &note);
+}
+
 /* What was wrong until now, and no longer is. */
 static void take_findings(struct recorder *recorder, const struct node_findings *now) {
-    struct note note;
     for (size_t i = 0; i < recorder->findings.count; i++) {
         const struct node_finding *before = &recorder->findings.list[i];
-        if (node_findings_have(now, before))
-            continue;
-        begin_note(recorder, &note);
-        debug__print_past_finding(before, recorder->report.unix_ms, &note.w);
-        add_note(recorder, SERIES_FINDINGS, &note);
+        if (!node_findings_have(now, before))
+            add_past_finding(recorder, before, recorder->report.unix_ms);
     }
     lock(recorder);
     recorder->findings = *now;
@@ -179,6 +198,29 @@ static void *run_sampler(void *context) {
     return NULL;
 }
 
+/* ---- Failovers ----------------------------------------------------------------------------- */
+
+void recorder_add_failover(struct recorder *recorder, const struct incidents_fact *failover,
+                           const char *id) {
+    if (hub_cursor_after(recorder->hub, id).event_number != 0)
+        return;
+    struct timeline_event event = {.unix_ms = failover->until_ms,
+                                   .level = DEBUG_ERROR,
+                                   .kind = "failover"};
+    snprintf(event.id, sizeof event.id, "%s", id);
+    snprintf(event.text, sizeof event.text, "%s", failover->text);
+    hub_tell(recorder->hub, &event);
+
+    struct node_finding finding = {.severity = failover->severity,
+                                   .is_effect = failover->is_effect,
+                                   .for_ms = failover->until_ms - failover->from_ms};
+    snprintf(finding.name, sizeof finding.name, "%s", failover->name);
+    snprintf(finding.about, sizeof finding.about, "%s", failover->about);
+    snprintf(finding.section, sizeof finding.section, "%s", failover->section);
+    snprintf(finding.past, sizeof finding.past, "%s", failover->text);
+    add_past_finding(recorder, &finding, failover->until_ms);
+}
+
 /* ---- The saver: a thread of its own, as a disk may hang ------------------------------------ */
 
 static bool take_piece(struct recorder *recorder) {
@@ -227,14 +269,17 @@ static void resume_event(void *context, struct bytes bytes) {
 }
 
 static void resume_state(void *context, struct bytes bytes) {
+    struct recorder *recorder = context;
     struct wire_reader r = wire_reader_of(bytes);
-    ((struct recorder *)context)->state = testimony_get_change(&r);
+    recorder->state = testimony_get_change(&r);
+    testimony_get_contacts(&r, 0, &recorder->contacts);
 }
 
 /* A process that was killed ran about one sample longer than its file tells. */
 static void resume_states(struct recorder *recorder) {
     series_each_note(recorder->series, SERIES_STATES, resume_state, recorder);
-    uint64_t at_ms = least(series_newest_ms(recorder->series) + SERIES_SAMPLE_MS, clock_unix_ms());
+    recorder->ran_until_ms = series_newest_ms(recorder->series);
+    uint64_t at_ms = least(recorder->ran_until_ms + SERIES_SAMPLE_MS, clock_unix_ms());
     record_state(recorder, INCIDENTS_DOWN,
                  at_ms > recorder->state.at_ms ? at_ms : recorder->state.at_ms);
 }
@@ -332,9 +377,13 @@ struct hearing {
     struct testimony *testimony;
 };
 
+/* A note repeats the state if only the contacts have changed. */
 static void tell_state(void *context, struct bytes bytes) {
+    struct testimony *t = context;
     struct wire_reader r = wire_reader_of(bytes);
-    testimony_add_change(context, testimony_get_change(&r));
+    const struct incidents_change change = testimony_get_change(&r);
+    if (t->change_count == 0 || t->changes[t->change_count - 1].state != change.state)
+        testimony_add_change(t, change);
 }
 
 static void tell_past_finding(void *context, struct bytes bytes) {
@@ -368,5 +417,6 @@ void recorder_testify(struct recorder *recorder, uint64_t from_ms, uint64_t unti
     series_each_note(recorder->series, SERIES_FINDINGS, tell_past_finding, &hearing);
     for (size_t i = 0; i < recorder->findings.count; i++)
         tell_finding(&recorder->findings.list[i], recorder->findings_at_ms, testimony);
+    testimony->contacts = recorder->contacts;
     unlock(recorder);
 }

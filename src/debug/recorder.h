@@ -18,7 +18,12 @@ void recorder_free(struct recorder *recorder);
 /* Fill in what is known of `history->range`; the rest of it is empty before. Any thread. */
 void recorder_read(struct recorder *recorder, struct debug_history *history);
 
-/* Adds this node's states, and its findings of that time, to an empty testimony. Any thread. */
+/* Adds a failover to the timeline and the history, unless the timeline has an event with this `id`.
+ * Always on the same thread. */
+void recorder_add_failover(struct recorder *recorder, const struct incidents_fact *failover,
+                           const char *id);
+
+/* Adds this node's states, contacts and findings of that time to an empty testimony. Any thread. */
 void recorder_testify(struct recorder *recorder, uint64_t from_ms, uint64_t until_ms,
                       struct testimony *testimony);
 

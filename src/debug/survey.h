@@ -1,5 +1,5 @@
 /* Asks all members for their testimony over the peer links, and responds to their requests.
- * Nothing is sent unless somebody reads /debug/cluster. */
+ * Nothing is sent unless somebody reads /debug/cluster, or this node has ended a failover. */
 #ifndef PHALANX_DEBUG_SURVEY_H
 #define PHALANX_DEBUG_SURVEY_H
 
@@ -24,8 +24,12 @@ struct survey_result {
 struct survey *survey_new(const struct debug_server_config *config, struct recorder *recorder);
 void survey_free(struct survey *survey);
 
-/* A request or a response of another member. Any thread; does not wait. */
+/* A note of another member. Any thread; does not wait. */
 void survey_take_note(struct survey *survey, uint64_t member, struct bytes note);
+
+/* Records a failover that this node has ended, and tells the other members, so that their timelines
+ * show it and the incident outlives this node. Any thread; does not wait. */
+void survey_announce(struct survey *survey, const struct incidents_fact *failover);
 
 /* Asks the members of the report about the time between `from_ms` and `until_ms`, and waits for
  * their responses, at most for 1.5 s. Any thread. */

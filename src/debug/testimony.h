@@ -17,6 +17,7 @@ struct testimony {
     size_t fact_count;
     struct incidents_fact facts[TESTIMONY_FACTS_MAX];
     bool is_cut; /* older facts or changes of the requested time are omitted */
+    struct incidents_contacts contacts;
     struct node_load load;
     bool has_pages; /* false: the member's debug port does not show `load`, so no other may */
     /* After decoding, the names of methods in `load` point here. */
@@ -34,6 +35,15 @@ void testimony_add_fact(struct testimony *testimony, const struct incidents_fact
 /* A change as the history file and other members get it. */
 void testimony_put_change(struct wire_writer *w, struct incidents_change change);
 struct incidents_change testimony_get_change(struct wire_reader *r);
+
+/* Version 3.1 stores and sends no contacts: at the end of its bytes, the list is empty. */
+void testimony_put_contacts(struct wire_writer *w, const struct incidents_contacts *contacts);
+void testimony_get_contacts(struct wire_reader *r, int64_t ahead_ms,
+                            struct incidents_contacts *ret_contacts);
+
+/* A fact as other members get it. `ahead_ms` is as for testimony_get(). */
+void testimony_put_fact(struct wire_writer *w, const struct incidents_fact *fact);
+void testimony_get_fact(struct wire_reader *r, int64_t ahead_ms, struct incidents_fact *fact);
 
 /* Omits the key prefixes that the load hides. A later version only appends. */
 void testimony_put(struct wire_writer *w, const struct testimony *testimony);

@@ -6,9 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* As for the findings: an election or a quick restart is no incident. */
+/* As for the findings: an election is no outage. */
 #define OUTAGE_MS_MIN 5000
-#define ABSENCE_MS_MIN 10000
 
 enum incidents_state incidents_state_of(const struct node_status *status,
                                         const struct node_report *report) {

@@ -15,8 +15,8 @@ static bool overlaps(const struct incidents_fact *a, const struct incidents_fact
 }
 
 static int gravity_of(const struct incidents_fact *fact) {
-    return 2 * (fact->severity == NODE_CRITICAL) + is_of_availability(fact) +
-           is_named(fact, OUTAGE);
+    int write_stop = is_named(fact, OUTAGE) ? 2 : is_named(fact, FAILOVER);
+    return 4 * write_stop + 2 * (fact->severity == NODE_CRITICAL) + is_of_availability(fact);
 }
 
 /* The order is total, so that every member finds the same incidents. */
@@ -47,13 +47,26 @@ static const struct incidents_fact *find_original(const struct incidents_story *
     return NULL;
 }
 
-/* Each outage leads an incident of its own, and two causes are two incidents. */
+/* A failover joins only the outage that it ended. Two causes are two incidents. */
+static bool may_join(const struct incidents_fact *fact, const struct incidents_fact *lead) {
+    if (is_named(fact, FAILOVER))
+        return is_named(lead, OUTAGE) && begins_by(fact, lead->until_ms, 0) &&
+               begins_by(lead, fact->until_ms, 0);
+    return overlaps(lead, fact) && (lead->is_effect || fact->is_effect);
+}
+
+/* Each outage leads an incident of its own. What began with a failover belongs to that one, and not
+ * to a later one. */
 static const struct incidents_fact *find_lead(const struct incidents_story *story,
                                               const struct incidents_fact *fact) {
     if (is_named(fact, OUTAGE))
         return fact;
     for (const struct incidents_fact *other = story->facts; other < fact; other++)
-        if (other->lead == other && overlaps(other, fact) && (other->is_effect || fact->is_effect))
+        if (is_named(other, FAILOVER) && is_of_availability(fact) &&
+            other->from_ms == fact->from_ms)
+            return other->lead;
+    for (const struct incidents_fact *other = story->facts; other < fact; other++)
+        if (other->lead == other && may_join(fact, other))
             return other;
     return fact;
 }

@@ -6,6 +6,7 @@
  *
  * - An outage is a time in which no member was serving.
  * - A member is absent while it is down, or while others miss it and it is not serving.
+ * - An absence and its effects begin at the last contact with the member.
  *
  * The same records give the same result, whichever member asks. All times are since 1970. */
 #ifndef PHALANX_INCIDENTS_H
@@ -51,7 +52,37 @@ struct incidents_fact {
     const struct incidents_fact *original; /* the same cause on another member; may be NULL */
 };
 
-/* A member and its record. Both lists are empty if it could not be asked. */
+/* The last contacts of a member with those that it does not reach now. */
+struct incidents_contacts {
+    size_t count;
+    struct incidents_contact {
+        uint64_t identity;
+        uint64_t at_ms; /* 0: never */
+    } list[MEMBERS_MAX];
+};
+
+/* Lists the members that the report does not reach. One that this process has not heard keeps its
+ * time, or gets `ran_until_ms`, the end of the previous process. Returns whether the members differ
+ * from those that were listed before. */
+bool incidents_contacts_update(struct incidents_contacts *contacts,
+                               const struct node_report *report, uint64_t ran_until_ms);
+
+/* What a new leader knows when it has committed the first entry of its term. No other member knows
+ * when writes resume, or can be sure that the election was no transfer. */
+struct incidents_takeover {
+    const char *successor;
+    const char *predecessor; /* nullptr: it followed no leader, or that one is no voter any more */
+    uint64_t term;
+    bool is_transfer;
+    uint64_t silent_ms; /* since the predecessor's last message as a leader */
+    uint64_t at_ms;
+};
+
+/* False: it is no failover. Otherwise the fact lasts as long as writes paused. */
+[[nodiscard]] bool incidents_find_failover(const struct incidents_takeover *takeover,
+                                           struct incidents_fact *ret_fact);
+
+/* A member and its record. The lists are empty if it could not be asked. */
 struct incidents_witness {
     const char *name;
     bool is_voter;
@@ -59,6 +90,8 @@ struct incidents_witness {
     const struct incidents_change *changes; /* the oldest first */
     size_t fact_count;
     const struct incidents_fact *facts;
+    uint64_t identity;
+    const struct incidents_contacts *contacts; /* may be nullptr */
 };
 
 /* ---- What follows from all records ----------------------------------------------------------- */
@@ -76,5 +109,9 @@ struct incidents_story {
 struct incidents_story incidents_tell(const struct incidents_witness *witnesses, size_t count,
                                       uint64_t from_ms);
 void incidents_story_close(struct incidents_story *story);
+
+/* When the story lets a time begin in which the member was down by its own record. */
+uint64_t incidents_down_from_ms(const struct incidents_story *story, const char *member,
+                                uint64_t from_ms, uint64_t until_ms);
 
 #endif

@@ -9,6 +9,12 @@
 #define ABSENCE "PhalanxVoterAway"
 #define NO_FAILURE_LEFT "PhalanxNoFailureLeft"
 
+/* It is over when it becomes known, so it is no alert. */
+#define FAILOVER "Failover"
+
+/* As for the findings: a quick restart is no absence. */
+#define ABSENCE_MS_MIN 10000
+
 /* Members sample their state this often, so a shorter pause in a fact is noise. */
 #define PAUSE_MS 2000
 
@@ -49,6 +55,14 @@ void incidents__add(struct incidents_facts *facts, const struct incidents_fact *
 void incidents__find_unavailability(const struct incidents_witness *witnesses, size_t count,
                                     const struct incidents_facts *claims,
                                     struct incidents_facts *facts);
+
+/* A finding counts from the start of the node that judges it. If the claim is an absence that
+ * lasts, it begins instead at the last contact that any witness had with the member. */
+void incidents__backdate(const struct incidents_witness *witnesses, size_t count,
+                         struct incidents_fact *claim);
+
+/* Gives each absence in `facts`, and its effects, one start. `claims` are sorted as above. */
+void incidents__align_starts(const struct incidents_facts *claims, struct incidents_facts *facts);
 
 /* Sorts the story's facts, and makes incidents of them. */
 void incidents__group(struct incidents_story *story);

@@ -28,12 +28,17 @@ static struct incidents_facts collect(const struct incidents_witness *witnesses,
     for (size_t i = 0; i < count; i++)
         for (size_t at = 0; at < witnesses[i].fact_count; at++)
             incidents__add(&claims, &witnesses[i].facts[at]);
+    for (size_t i = 0; i < claims.count; i++)
+        incidents__backdate(witnesses, count, &claims.list[i]);
     if (claims.count > 0)
         qsort(claims.list, claims.count, sizeof *claims.list, by_subject_and_time);
     return claims;
 }
 
+/* The text of a failover has its term, so only its copies have the same. */
 static bool continues(const struct incidents_fact *earlier, const struct incidents_fact *fact) {
+    if (is_named(fact, FAILOVER) && strcmp(earlier->text, fact->text) != 0)
+        return false;
     return by_subject(earlier, fact) == 0 && begins_by(fact, earlier->until_ms, PAUSE_MS);
 }
 
@@ -59,6 +64,7 @@ struct incidents_story incidents_tell(const struct incidents_witness *witnesses,
     struct incidents_facts claims = collect(witnesses, count), facts = {0};
     join(&claims, &facts);
     incidents__find_unavailability(witnesses, count, &claims, &facts);
+    incidents__align_starts(&claims, &facts);
     free(claims.list);
     struct incidents_story story = {.facts = facts.list};
     for (size_t i = 0; i < facts.count; i++) {

@@ -14,6 +14,7 @@ enum { A, B, C, MEMBERS };
 
 static struct incidents_change changes[MEMBERS][16];
 static struct incidents_fact facts[MEMBERS][16];
+static struct incidents_contacts contacts[MEMBERS];
 static struct incidents_witness witnesses[MEMBERS];
 
 static void enters(size_t member, enum incidents_state state, uint64_t at_s) {
@@ -25,8 +26,13 @@ static int begin_with_all_serving(void **state) {
     static const char *const names[] = {"a", "b", "c"};
     (void)state;
     for (size_t i = 0; i < MEMBERS; i++) {
-        witnesses[i] = (struct incidents_witness){names[i], .is_voter = true, .changes = changes[i],
-                                                  .facts = facts[i]};
+        contacts[i].count = 0;
+        witnesses[i] = (struct incidents_witness){.name = names[i],
+                                                  .is_voter = true,
+                                                  .changes = changes[i],
+                                                  .facts = facts[i],
+                                                  .identity = i + 1,
+                                                  .contacts = &contacts[i]};
         enters(i, INCIDENTS_SERVING, 1);
     }
     return 0;
@@ -38,7 +44,7 @@ static void is_in(size_t member, enum incidents_state state, uint64_t from_s, ui
 }
 
 static void cannot_be_asked(size_t member) {
-    witnesses[member].change_count = witnesses[member].fact_count = 0;
+    witnesses[member].change_count = witnesses[member].fact_count = contacts[member].count = 0;
 }
 
 static const struct incidents_fact outage = {"PhalanxNoLeader", NODE_CRITICAL, true,
@@ -109,7 +115,7 @@ static void an_outage_is_one_although_its_survivor_restarted(void **state) {
     records(B, &edge, "", 101, 115);
     records(A, &outage, "", 146, 163);
     all_tell(TWO_DOWN
-             "115-162; edge 101-115; c was not running 100-162; b was not running 115-162\n");
+             "115-162; edge 100-115; c was not running 100-162; b was not running 115-162\n");
 }
 
 static void a_restarted_survivor_knows_when_the_outage_began(void **state) {
@@ -129,7 +135,7 @@ static void a_partitioned_member_reports_no_outage(void **state) {
     records(C, &away, "a", 99, 131);
     records(C, &away, "b", 99, 131);
     records(A, &away, "c", 99, 131);
-    all_tell("away c 100-130\n");
+    all_tell("away c 99-130\n");
 }
 
 static void a_partition_of_all_is_an_outage(void **state) {
@@ -181,7 +187,7 @@ static void two_failures_are_two_incidents(void **state) {
     is_in(B, INCIDENTS_DOWN, 125, 140);
     records(C, &edge, "", 101, 115);
     records(C, &edge, "", 126, 140);
-    all_tell("edge 126-140; b was not running 125-140\nedge 101-115; a was not running 100-115\n");
+    all_tell("edge 125-140; b was not running 125-140\nedge 100-115; a was not running 100-115\n");
 }
 
 static void one_cause_hides_no_second_outage(void **state) {
@@ -225,7 +231,7 @@ static void problems_that_follow_each_other_are_apart(void **state) {
     records(A, &edge, "", 156, 171);
     records(A, &slow, "a", 201, 211);
     records(C, &slow, "c", 220, 230);
-    all_tell("edge 156-171; b was not running 155-171\nslow c 220-230\nslow a 201-211\n"
+    all_tell("edge 155-171; b was not running 155-171\nslow c 220-230\nslow a 201-211\n"
              "slow a 100-115\n");
 }
 
@@ -253,6 +259,120 @@ static void a_failure_that_lasts_hides_no_incident(void **state) {
     all_tell("slow a 102-115\n");
 }
 
+/* ---- Failovers ------------------------------------------------------------------------------- */
+
+static void fails_over(size_t lost, size_t successor, uint64_t from_s, uint64_t until_s) {
+    const struct incidents_takeover takeover = {.successor = witnesses[successor].name,
+                                                .predecessor = witnesses[lost].name,
+                                                .term = from_s,
+                                                .silent_ms = 1000 * (until_s - from_s),
+                                                .at_ms = 1000 * until_s};
+    for (size_t i = 0; i < MEMBERS; i++)
+        if (i != lost)
+            assert_true(incidents_find_failover(&takeover, &facts[i][witnesses[i].fact_count++]));
+}
+
+#define A_TO_B "the leader a was lost, and b took over in term 100: writes paused for "
+
+static void a_handover_and_a_first_election_are_no_failover(void **state) {
+    (void)state;
+    struct incidents_fact fact;
+    struct incidents_takeover takeover = {.successor = "b", .term = 2, .at_ms = 9000};
+    assert_false(incidents_find_failover(&takeover, &fact));
+    takeover.predecessor = "a";
+    assert_true(incidents_find_failover(&takeover, &fact));
+    takeover.is_transfer = true;
+    assert_false(incidents_find_failover(&takeover, &fact));
+}
+
+static void a_failover_is_an_incident_although_the_leader_is_back_at_once(void **state) {
+    (void)state;
+    fails_over(A, B, 100, 102);
+    is_in(A, INCIDENTS_DOWN, 101, 104);
+    all_tell(A_TO_B "2.0 s 100-102\n");
+    cannot_be_asked(B);
+    all_tell(A_TO_B "2.0 s 100-102\n");
+}
+
+static void each_failover_is_an_incident_with_its_own_effects(void **state) {
+    (void)state;
+    fails_over(A, B, 100, 101);
+    fails_over(A, C, 102, 103);
+    fails_over(C, B, 110, 113);
+    is_in(A, INCIDENTS_DOWN, 103, 130);
+    all_tell("the leader c was lost, and b took over in term 110: writes paused for 3.0 s 110-113\n"
+             "the leader a was lost, and c took over in term 102: writes paused for 1.0 s 102-103; "
+             "a was not running 102-130\n" A_TO_B "1.0 s 100-101\n");
+}
+
+static void a_failover_joins_the_outage_that_it_ended(void **state) {
+    (void)state;
+    fails_over(A, B, 100, 130);
+    is_in(A, INCIDENTS_DOWN, 101, 140);
+    is_in(B, INCIDENTS_LEADERLESS, 102, 130);
+    is_in(C, INCIDENTS_LEADERLESS, 102, 130);
+    all_tell("writes were unavailable: there was no leader 100-130; " A_TO_B
+             "30.0 s 100-130; a was not running 100-140\n");
+}
+
+/* ---- When an absence began ------------------------------------------------------------------- */
+
+static void an_absence_has_one_start_whoever_notices_it_first(void **state) {
+    for (uint64_t down_s = 97; down_s <= 103; down_s++)
+        for (uint64_t away_s = 99; away_s <= 101; away_s++)
+            for (uint64_t edge_s = 100; edge_s <= 106; edge_s++) {
+                begin_with_all_serving(state);
+                fails_over(A, B, 100, 102);
+                is_in(A, INCIDENTS_DOWN, down_s, 130);
+                records(B, &away, "a", away_s, 130);
+                records(C, &away, "a", away_s + 1, 130);
+                records(B, &edge, "", edge_s, 130);
+                all_tell(A_TO_B "2.0 s 100-102; edge 100-130; a was not running 100-130\n");
+                struct incidents_story story = incidents_tell(witnesses, MEMBERS, 0);
+                assert_int_equal(incidents_down_from_ms(&story, "a", 1000 * down_s, 130000), 100000);
+                assert_int_equal(incidents_down_from_ms(&story, "b", 101000, 103000), 101000);
+                incidents_story_close(&story);
+            }
+}
+
+/* The member samples at that time. It last heard C at `heard_s`; 0: not since its own start. */
+static void misses_c(size_t member, uint64_t at_s, uint64_t heard_s, uint64_t ran_until_s) {
+    static struct node_report report = {.member_count = 1, .members = {{.identity = C + 1}}};
+    report.unix_ms = 1000 * at_s;
+    report.members[0].silent_ms = heard_s != 0 ? 1000 * (at_s - heard_s) : NODE_UNKNOWN;
+    incidents_contacts_update(&contacts[member], &report, 1000 * ran_until_s);
+}
+
+static uint64_t absence_from_s(void) {
+    struct incidents_story story = incidents_tell(witnesses, MEMBERS, 0);
+    assert_int_equal(story.fact_count, 1);
+    uint64_t from_s = story.facts[0].from_ms / 1000;
+    incidents_story_close(&story);
+    return from_s;
+}
+
+static void an_absence_outlasts_any_order_of_restarts(void **state) {
+    for (unsigned order = 0; order < 1 << 4; order++) {
+        begin_with_all_serving(state);
+        cannot_be_asked(C);
+        misses_c(A, 101, 100, 0);
+        misses_c(B, 102, 100, 0);
+        for (unsigned step = 0; step < 4; step++)
+            misses_c(order >> step & 1, 120 + 10 * step, 0, 115 + 10 * step);
+        records(A, &away, "c", 150, NOW);
+        assert_int_equal(absence_from_s(), 100);
+    }
+}
+
+static void an_absence_is_no_older_than_the_last_contact_of_any_member(void **state) {
+    (void)state;
+    cannot_be_asked(C);
+    misses_c(A, 101, 100, 0); /* and A was down while C was back */
+    misses_c(B, 910, 0, 900); /* B reached C until B itself was killed */
+    records(A, &away, "c", 920, NOW);
+    assert_int_equal(absence_from_s(), 900);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup(name, begin_with_all_serving)
     const struct CMUnitTest tests[] = {
@@ -272,6 +392,13 @@ int main(void) {
         TEST(problems_during_a_failure_join_it_with_their_own_times),
         TEST(a_long_problem_joins_no_failures_together),
         TEST(a_failure_that_lasts_hides_no_incident),
+        TEST(a_handover_and_a_first_election_are_no_failover),
+        TEST(a_failover_is_an_incident_although_the_leader_is_back_at_once),
+        TEST(each_failover_is_an_incident_with_its_own_effects),
+        TEST(a_failover_joins_the_outage_that_it_ended),
+        TEST(an_absence_has_one_start_whoever_notices_it_first),
+        TEST(an_absence_outlasts_any_order_of_restarts),
+        TEST(an_absence_is_no_older_than_the_last_contact_of_any_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
