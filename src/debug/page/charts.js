@@ -121,6 +121,7 @@ function createChart(chart, go) {
     const texts = textsAt(lines, chart, isPointedAt ? plot.cursor.idx : shown.index);
     [...readout.children].forEach((span, i) => setText(span, texts[i] ?? ''));
     readout.classList.toggle('is-pointed-at', isPointedAt);
+    setAttributes(canvas, { 'aria-label': `${chart.title}: ${texts.join(', ')}` });
   }
 
   function plotOf(data) {
@@ -165,7 +166,6 @@ function createChart(chart, go) {
     if (plot) plot.setData(data);
     else plot = plotOf(data);
     showReadout();
-    setAttributes(canvas, { 'aria-label': `${chart.title}: ${readout.innerText}` });
   };
 }
 

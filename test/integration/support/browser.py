@@ -23,6 +23,9 @@ FLAGS = ["--headless=new", "--no-sandbox", "--no-zygote", "--disable-gpu", "--di
          "--disable-component-update", "--no-first-run", "--mute-audio", "--hide-scrollbars",
          "--force-color-profile=srgb", "--remote-debugging-pipe"]
 
+# The headless shell also works as one process without a GPU emulator, which saves a third of its CPU time.
+SHELL_FLAGS = ["--single-process", "--disable-software-rasterizer"]
+
 ANSWER_S = 30
 
 
@@ -47,11 +50,12 @@ class Browser:
 
     def _launch(self, home):
         program = find_browser()
+        flags = FLAGS + SHELL_FLAGS if program.endswith("headless-shell") else FLAGS
         to_read, self._to = os.pipe()
         self._from, to_write = os.pipe()
         # bash puts the pipes where they belong: only a command can, see DIE_WITH_THE_TEST.
         command = ["bash", "-c", f'exec "$@" 3<&{to_read} 4>&{to_write}', "bash",
-                   program, *FLAGS, f"--user-data-dir={home}/profile", "about:blank"]
+                   program, *flags, f"--user-data-dir={home}/profile"]
         with open(home / "log", "wb") as log:
             self.process = subprocess.Popen(
                 [*DIE_WITH_THE_TEST, *command], pass_fds=(to_read, to_write), start_new_session=True,
@@ -68,6 +72,8 @@ class Browser:
         for domain in ("Page", "Runtime", "Log", "Network"):
             self._call(f"{domain}.enable", session=session)
         self._call("Page.setLifecycleEventsEnabled", {"enabled": True}, session=session)
+        # Without a GPU, the frames of an endless animation take more CPU time than the servers.
+        self._call("Animation.setPlaybackRate", {"playbackRate": 0}, session=session)
         return session
 
     # ---- The protocol
@@ -164,8 +170,9 @@ class Browser:
             value = self.evaluate(expression)
             if value:
                 return value
-            expect(time.monotonic() < end, f"not within {seconds} s: {what}: the page says:",
-                   self.text("body"), "complaints:", self.complaints)
+            if time.monotonic() >= end:  # the page's whole text costs too much for each attempt
+                raise AssertionError(f"not within {seconds} s: {what}: the page says: {self.text('body')} "
+                                     f"complaints: {self.complaints}")
             pause_after(time.monotonic() - began)
 
     def resize(self, width, height=900):
