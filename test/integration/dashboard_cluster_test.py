@@ -2,6 +2,7 @@
 """Every node's dashboard tells the same story of the cluster, and says whose part is missing."""
 
 import json
+import os
 import re
 import threading
 import time
@@ -10,7 +11,7 @@ from support import expect, main, test
 from support.background import Background
 from support.browser import Browser, find_browser
 from support.scene import enable
-from support.story import patient, wait_until
+from support.story import SERVER, patient, wait_until
 from support.users import READER
 
 # Each incident as its text, its time without "ago", and its note.
@@ -155,7 +156,13 @@ def every_page_tells_two_failures_apart(story):
     for (text, _, note), node, other in zip(rows, (second, first), (first, second), strict=True):
         expect(f": {node.name} was unreachable" in text and f" {node.name} was not running" in note, rows)
         expect(f" {other.name} was" not in text + note, rows)
-    show(browser, second).wait("document.querySelector('#incidents a')?.click() ?? location.search", "the incident")
+    starts = set(re.findall(r"(?:from|s,) (\d\d:\d\d:\d\d)", " ".join(rows[0])))
+    expect(len(starts) == 1, "one absence has one start:", rows[0])
+    (began,) = starts
+    show(browser, leader).wait("document.querySelector('#incidents a')?.click() ?? location.search", "the incident")
+    wait_for_text(browser, "#health-since", f"since {began} UTC")
+    wait_for_text(show(browser, second), "#lanes-gap", f"{began} UTC to")
+    browser.wait("document.querySelector('#incidents a')?.click() ?? location.search", "the incident")
     links = "[...document.querySelectorAll('#past-witnesses a')].map((link) => link.href)"
     pages = {f"http://127.0.0.1:{node.debug_port}/{browser.evaluate('location.search')}" for node in (leader, first)}
     expect(set(browser.wait(f"{links}.length > 0 && {links}", "links to the others")) == pages, pages)
@@ -196,6 +203,109 @@ def a_broken_backup_and_a_later_failure_are_separate_incidents(story):
     expect("backup" not in rows[0][2] and not any("at the same time" in note for _, _, note in rows[1:]), rows)
 
 
+def failovers_of(node):
+    facts = [fact for incident in fetch(node)["incidents"] for fact in incident["facts"] if fact["name"] == "Failover"]
+    return {int(re.search(r"in term (\d+)", fact["text"])[1]): fact for fact in facts}
+
+
+def term_of(node):
+    return fetch(node, "status")["term"]
+
+
+def fail_over(cluster, fail, recover):
+    """Returns the fact, once it is checked against the pause that a client has seen."""
+    old = cluster.wait_until_all_follow()
+    term = term_of(old)
+    old.put("before", "x")
+    failed_ms = now_ms()
+    fail(old)
+    silent_ms = now_ms()
+    new = cluster.leader(among=cluster.others(old))
+    new.put("after", "x")
+    resumed_ms = now_ms()
+    recover(old)
+    cluster.wait_until_all_follow()
+    fact = wait_until(lambda: next((one for at, one in failovers_of(old).items() if at > term), None), 30, "a failover")
+    told = re.fullmatch(rf"the leader {old.name} was lost, and {new.name} took over in term \d+: "
+                        r"writes paused for ([\d.]+) (m?s)", fact["text"])
+    expect(told and 0 <= fact["until_ms"] - fact["from_ms"] - float(told[1]) * {"s": 1000, "ms": 1}[told[2]] < 101, fact)
+    expect(failed_ms - patient(500) < fact["from_ms"] < silent_ms + patient(200), fact, failed_ms)
+    expect(failed_ms < fact["until_ms"] < resumed_ms + patient(100), fact, resumed_ms)
+    return fact
+
+
+# The text of the element that has the focus, if that begins on the screen and below the banner.
+FOCUS_IN_SIGHT = """(({ top }, { bottom }) => (top >= bottom && top < innerHeight ? document.activeElement.innerText : ''))(
+    document.activeElement.getBoundingClientRect(), document.getElementById('past').getBoundingClientRect())"""
+
+
+@test
+def every_failover_and_no_handover_is_an_incident(story):
+    cluster, leader, follower, _ = start(story)
+    planned = {term_of(leader)}
+    expect(story.cli("transfer-leader", follower.name, "-addr", leader.address).status == 0)
+    planned.add(term_of(follower))
+    follower.terminate()
+    planned.add(term_of(cluster.leader(among=cluster.others(follower))))
+    follower.launch()
+    killed = fail_over(cluster, lambda node: (node.kill(), node.launch()), lambda _: None)
+    frozen = fail_over(cluster, lambda node: node.pause(), lambda node: node.resume())
+    isolated = fail_over(cluster, cluster.isolate, lambda _: cluster.heal())
+    expect(frozen["until_ms"] - frozen["from_ms"] >= 2000, "less than the election timeout:", frozen)
+    browser = Browser(story)
+    browser.resize(390, 700)
+    for node in cluster:
+        told = failovers_of(node)
+        expect(all(fact in told.values() for fact in (killed, frozen, isolated)) and not planned & set(told), told)
+        show(browser, node)
+        for fact in (killed, frozen, isolated):
+            wait_for_text(browser, "#incidents", fact["text"])
+            expect(wait_for_text(browser, "#timeline", fact["text"]).count(fact["text"]) == 1, fact)
+    wait_for_text(show(browser, cluster.leader()), "#incidents", isolated["text"])
+    browser.evaluate("document.querySelector('#incidents a[href$=timeline]').focus()")
+    text = browser.text(":focus")
+    browser.press("Enter", "Enter", 13)
+    wait_for_text(browser, "#past-when", "UTC")
+    browser.wait(f"{FOCUS_IN_SIGHT}.includes({text!r})", "the focus on the timeline, in sight")
+    expect(browser.complaints == [], browser.complaints)
+
+
+@test
+def the_previous_release_shows_a_failover_and_opens_its_history(story):
+    """Without PHALANX_PREVIOUS, all members run this release."""
+    cluster = story.cluster(3, TICK_MS=100, ELECTION=20)
+    previous = cluster["a"].program = os.environ.get("PHALANX_PREVIOUS", SERVER)
+    cluster.start()
+    cluster.isolate(cluster["a"])  # so that it falls behind, and cannot win
+    cluster.leader(among=cluster.others(cluster["a"])).put("key", "x")
+    old = cluster.leader(among=cluster.others(cluster["a"]))
+    (new,) = cluster.others(old, cluster["a"])
+    wait_until(lambda: fetch(new, "status")["store"]["keys"] == 1, 30, "the key")
+    term = term_of(old)
+    old.kill()
+    cluster.heal()
+    fact = wait_until(lambda: next((one for at, one in failovers_of(cluster["a"]).items() if at > term), None), 60,
+                      "the failover on the previous release")
+    for program in (previous, SERVER):
+        new.terminate()
+        new.program = program
+        new.launch()
+        wait_until(lambda: fact["text"] in [one["text"] for one in failovers_of(new).values()], 30, "the stored one")
+
+
+def wait_for_start(browser, lead, at_ms):
+    times = [time.strftime(f"{lead}%H:%M:%S", time.gmtime(at_ms / 1000 + off_s)) for off_s in range(-6, 7)]
+    return browser.wait(f"{times}.find((text) => document.getElementById('health-since').innerText.startsWith(text))",
+                        f"one of {times}").removeprefix(lead)
+
+
+# Notes each time that the page tolerates a failure and also says that it would lose the quorum.
+WATCH_THE_QUORUM = """window.contradictions = []; new MutationObserver(() => {
+    const text = ['health-text', 'findings'].map((id) => document.getElementById(id).textContent).join();
+    if (text.includes('loses the quorum') && document.getElementById('failures').textContent !== '0') contradictions.push(text);
+}).observe(document.querySelector('.answers'), { subtree: true, childList: true })"""
+
+
 @test
 def an_absence_is_not_dated_from_the_restart_of_another_node(story):
     cluster, leader, lost, restarted = start(story)
@@ -211,12 +321,21 @@ def an_absence_is_not_dated_from_the_restart_of_another_node(story):
     wait_for_finding(restarted, "PhalanxNoFailureLeft", 10)
     for node, lead in (leader, "since "), (restarted, "at least since "):
         wait_for_text(show(browser, node), "#health-text", f"{lost.name} is unreachable")
-        times = [time.strftime(f"{lead}%H:%M:%S", time.gmtime(lost_ms / 1000 + off_s)) for off_s in range(-6, 7)]
-        browser.wait(f"{times}.some((text) => document.getElementById('health-since').innerText.startsWith(text))",
-                     f"one of {times}")
+        wait_for_start(browser, lead, lost_ms)
         expect(browser.evaluate("document.title").startswith("! No redundancy"), browser.evaluate("document.title"))
     expect(browser.evaluate("['advice', 'protections'].map((id) => document.getElementById(id).offsetTop)"
                             ".reduce((advice, protections) => advice < protections)"))
+    for node in (leader, restarted):  # now no process is left that has heard the lost one
+        node.kill()
+    for node in (restarted, leader):
+        node.launch()
+    wait_for_finding(restarted, "PhalanxNoFailureLeft", 10)
+    wait_for_text(show(browser, restarted), "#health-text", f"{lost.name} is unreachable")
+    wait_for_start(browser, "at least since ", lost_ms)
+    browser.evaluate(WATCH_THE_QUORUM)
+    lost.launch()
+    wait_for_text(browser, "#failures", "1")
+    expect(browser.evaluate("contradictions") == [], browser.evaluate("contradictions"))
 
 
 @test
@@ -244,6 +363,7 @@ def a_time_before_the_cluster_or_in_the_future_has_no_data(story):
         at = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at_s))
         browser.open(f"http://127.0.0.1:{cluster['a'].debug_port}/?at={at}")
         wait_for_text(browser, "#past-ago", "no data")
+        expect(f" {at[:4]} " in browser.text("#past-when"), at, browser.text("#past-when"))
         browser.wait(f"{requests % 'cluster'} > 1", "a second update")
         expect((browser.text("#health-word"), browser.text("#leader")) == ("No data", ""), at, browser.text(".answers"))
         expect(browser.evaluate(requests % "history") <= 2, at, browser.evaluate(requests % "history"))

@@ -619,6 +619,11 @@ def it_says_what_is_wrong_and_where(story):
     browser.open(browser.origin)
     _, others, marked = show_all(browser, judged(), ENTRY, WHAT_IS_WRONG)
     expect((others, marked) == ([], []), others, marked)
+    edge = finding("PhalanxNoFailureLeft", "critical")
+    for status, is_said in ((example(), True), (all_are_well(), False),
+                            (changed(cluster__voters_in_reach=1, leader_id=""), False)):
+        worst, others, _ = show_all(browser, {**status, "findings": [edge]}, ENTRY, WHAT_IS_WRONG)
+        expect((edge["text"] in str([worst, others])) == is_said, status["cluster"], worst, others)
     expect_quiet(browser)
 
 
@@ -690,6 +695,18 @@ SHOW_LOAD = """import('/dashboard.js').then(({ modelOf, createClients }) => {
 })"""
 
 
+# The lines that each client's address takes.
+ADDRESS_LINES = """import('/dashboard.js').then(({ modelOf, createClients }) => {
+    document.getElementById('load-clients').replaceChildren();
+    createClients()(modelOf(STATUS, { members: [], clients: CLIENTS }));
+    return [...document.querySelectorAll('#load-clients tbody th a')].map((link) => {
+        const range = new Range();
+        range.selectNodeContents(link);
+        return range.getClientRects().length;
+    });
+})"""
+
+
 @test
 def it_says_what_clients_do(story):
     node = story.cluster(1, DEBUG_KEYS="on").start()["a"]
@@ -699,6 +716,12 @@ def it_says_what_clients_do(story):
     shown = browser.evaluate(SHOW_LOAD.replace("STATUS", json.dumps(example())))
     for text in (error["reason"], str(error["recent"]), "KVService/Put", client["address"], busiest["prefix"]):
         expect(text in shown, text, "is not in", shown)
+    members = [{"id": f"phalanx-node-{number}", "per_s": 1234} for number in range(5)]
+    clients = json.dumps([{**client, "address": "127.0.0.2", "user": "", "mean_per_s": 1234, "members": members}])
+    for width in (1280, 1680):
+        browser.resize(width)
+        lines = browser.evaluate(ADDRESS_LINES.replace("STATUS", json.dumps(example())).replace("CLIENTS", clients))
+        expect(lines == [1], width, lines)
     expect_quiet(browser)
 
 

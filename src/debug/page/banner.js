@@ -1,7 +1,7 @@
 // Says that the page shows a moment of the past, how the cluster is now, and leads back to now.
 
 import { byId, element, keep, setAttributes, setText } from './dom.js';
-import { dayAndClock, duration } from './format.js';
+import { dateAndClock, duration } from './format.js';
 import { pageOf } from './model.js';
 
 // Through `phalanx dashboard`, the nodes have no links.
@@ -22,7 +22,7 @@ export function createBanner(goNow) {
     document.body.classList.toggle('is-blank', isPast && gap !== null);
     byId('past').hidden = !isPast;
     if (!isPast) return;
-    setText(byId('past-when'), dayAndClock(atMs));
+    setText(byId('past-when'), dateAndClock(atMs));
     setText(byId('past-ago'), gap?.text ?? `${duration(Math.max(nowMs - atMs, 0))} ago`);
     showWitnesses(gap?.witnesses ?? []);
     setText(byId('past-health'), `Now: ${health.word}`);

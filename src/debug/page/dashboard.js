@@ -55,7 +55,7 @@ function namesIn(moments) {
 }
 
 function showMoment(status, isNow) {
-  shown = modelOf(status, isNow ? cluster.get() : null);
+  shown = modelOf(status, cluster.get(), isNow);
   panels.forEach((show) => show(shown));
   if (isNow) panelsOfNow.forEach((show) => show(shown));
 }

@@ -13,9 +13,15 @@ function awayFrom({ nodes, viewer }, known) {
     }));
 }
 
+// The leader's sentence on the quorum arrives later than this node's own count, which the page shows beside it.
+function contradictsCount({ name }, { cluster, leader_id: leaderId }) {
+  const isQuorumLost = !leaderId && cluster.voters_in_reach < cluster.quorum;
+  return name === 'PhalanxNoFailureLeft' && (cluster.failures_left > 0 || isQuorumLost);
+}
+
 // What is over stays with the nodes for a while.
 export function findingsOf(model) {
-  const known = (model.status.findings ?? []).filter(({ over_ms: overMs }) => !overMs);
+  const known = (model.status.findings ?? []).filter((finding) => !finding.over_ms && !contradictsCount(finding, model.status));
   return [...known, ...awayFrom(model, known)];
 }
 
@@ -28,21 +34,38 @@ function earliestOf(...times) {
   return known.length > 0 ? Math.min(...known) : null;
 }
 
-const sharedStartOf = (cluster, name, about) => cluster?.alerts
-  .find((alert) => alert.name === name && alert.about === about && alert.until_ms === null)?.from_ms;
+const ABSENCE = 'PhalanxVoterAway';
 
-// Only a node that has heard the member knows when it fell silent.
-function startOfAbsence({ id, peer }, { atMs, cluster, findings }) {
-  if (Number.isFinite(peer?.last_contact_ms)) return { fromMs: atMs - peer.last_contact_ms, isExact: true };
-  const finding = findings.find(({ name, about }) => name === 'PhalanxVoterAway' && about === id);
-  return { fromMs: earliestOf(sharedStartOf(cluster, 'PhalanxVoterAway', id), finding && ownStartOf(finding, atMs)), isExact: false };
+// Its text says how long it lasted, more exactly than the page would.
+export const isFailover = ({ name }) => name === 'Failover';
+
+// The finding's time as all members tell it. The page's own findings are absences, and have no name.
+export function alertOf({ name = ABSENCE, about }, { alerts, atMs }) {
+  return alerts.find((alert) => alert.name === name && alert.about === about && alert.from_ms <= atMs && atMs <= (alert.until_ms ?? Infinity));
+}
+
+// Two members last hear a third one at most this far apart.
+const CONTACT_SLACK_MS = 4000;
+
+// The members agree on the start once the absence is an alert, or has caused a failover. Only a node that has heard
+// the member knows that it is no older.
+function startOfAbsence({ id, peer }, model) {
+  const { atMs, alerts, findings } = model;
+  const contactMs = Number.isFinite(peer?.last_contact_ms) ? atMs - peer.last_contact_ms : NaN;
+  const failover = alerts.find((alert) => isFailover(alert) && alert.about === id && Math.abs(alert.from_ms - contactMs) < CONTACT_SLACK_MS);
+  const shared = alertOf({ about: id }, model) ?? failover;
+  const finding = findings.find(({ name, about }) => name === ABSENCE && about === id);
+  return {
+    fromMs: shared?.from_ms ?? earliestOf(contactMs, finding && ownStartOf(finding, atMs)),
+    isExact: Number.isFinite(contactMs) || Number.isFinite(shared?.until_ms),
+  };
 }
 
 // The members whose absence a finding reports.
-function absenteesOf({ name, about }, nodes) {
+function absenteesOf({ name = ABSENCE, about }, nodes) {
   const lost = nodes.filter(({ link }) => link === 'lost');
   if (name === 'PhalanxNoFailureLeft') return lost.filter(({ voter }) => voter);
-  return name === 'PhalanxVoterAway' ? lost.filter(({ id }) => id === about) : [];
+  return name === ABSENCE ? lost.filter(({ id }) => id === about) : [];
 }
 
 // A node judges itself within this time after its start.
@@ -51,12 +74,12 @@ const FIRST_JUDGMENT_MS = 5000;
 // When a finding of the model began, as { fromMs, isExact }. A node times a finding from its own start or election,
 // so the finding may be older. `fromMs` is null if it is unknown.
 export function startOf(finding, model) {
-  const { atMs, cluster, nodes } = model;
-  const fromMs = earliestOf(ownStartOf(finding, atMs), sharedStartOf(cluster, finding.name, finding.about));
+  const { atMs, nodes } = model;
+  const fromMs = alertOf(finding, model)?.from_ms ?? ownStartOf(finding, atMs);
   const absences = absenteesOf(finding, nodes).map((node) => startOfAbsence(node, model));
   if (absences.length > 0) {
     const lastMs = Math.max(...absences.map((absence) => absence.fromMs ?? Infinity));
-    return { fromMs: earliestOf(fromMs, lastMs), isExact: absences.every(({ isExact }) => isExact) };
+    return { fromMs: Number.isFinite(lastMs) ? lastMs : fromMs, isExact: absences.every(({ isExact }) => isExact) };
   }
   const uptimeMs = nodes.find(({ id, isUp }) => isUp && id === finding.about)?.uptime_ms ?? Infinity;
   return { fromMs, isExact: fromMs > atMs - uptimeMs + FIRST_JUDGMENT_MS };

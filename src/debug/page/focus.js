@@ -5,6 +5,20 @@
 const isShown = (node) => node.isConnected && node.checkVisibility() && !node.matches('a:not([href], [tabindex])');
 
 /**
+ * Gives the focus to the panel of that section, and scrolls it to below the banner, which is taller on a phone.
+ * @param {string} id
+ */
+export function focusSection(id) {
+  const panel = document.getElementById(id)?.closest('.panel');
+  if (!panel) return;
+  const banner = document.getElementById('past');
+  panel.style.scrollMarginTop = `calc(${getComputedStyle(banner).top} + ${banner.offsetHeight}px + 1ch)`;
+  panel.tabIndex = -1;
+  panel.focus({ preventScroll: true });
+  panel.scrollIntoView();
+}
+
+/**
  * The nearest ancestor that is still shown takes the focus.
  * @param {HTMLElement} root
  */

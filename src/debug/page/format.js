@@ -85,6 +85,10 @@ export function dayAndClock(atMs) {
   return `${dayFormat.format(atMs)} ${clock(atMs)}`;
 }
 
+export function dateAndClock(atMs) {
+  return `${dayFormat.format(atMs)} ${new Date(atMs).getUTCFullYear()} ${clock(atMs)}`;
+}
+
 // On an axis, whose marks are `stepMs` apart.
 export function timeLabel(atMs, stepMs) {
   if (stepMs >= DAY_MS) return dayFormat.format(atMs);

@@ -1,7 +1,7 @@
 // The top of the page: healthy or not, who leads, how many more failures.
 
 import { byId, drawing, element, keep, setAttributes, setText } from './dom.js';
-import { startOf } from './findings.js';
+import { alertOf, isFailover, startOf } from './findings.js';
 import { DAY_MS, UNKNOWN, clock, count, dayAndClock, duration, milliseconds, perSecond, plural } from './format.js';
 import { LINKS, pageOf } from './model.js';
 import { adviceOf } from './placement.js';
@@ -23,9 +23,10 @@ function sinceText(model) {
 
 // A past finding has its whole length.
 function lengthText(finding, model) {
-  if (model.status.is_past) return finding.for_ms === null ? '' : `for ${duration(finding.for_ms)}`;
+  if (isFailover(finding)) return '';
+  const untilMs = alertOf(finding, model)?.until_ms ?? finding.until_ms ?? model.atMs;
   const { fromMs, isExact } = startOf(finding, model);
-  return fromMs === null ? '' : `for ${isExact ? '' : 'at least '}${duration(model.atMs - fromMs)}`;
+  return fromMs === null ? '' : `for ${isExact ? '' : 'at least '}${duration(Math.max(untilMs - fromMs, 0))}`;
 }
 
 function showHealth(health, since) {

@@ -2,6 +2,8 @@
 
 import { gapsOf } from './cluster.js';
 import { byId, element, keep, setAttributes, setText } from './dom.js';
+import { isFailover } from './findings.js';
+import { focusSection } from './focus.js';
 import { DAY_MS, clock, dayAndClock, duration } from './format.js';
 import { searchOf } from './view.js';
 
@@ -9,9 +11,11 @@ const FOLDED_MAX = 4;
 
 const isSameDay = (a, b) => Math.floor(a / DAY_MS) === Math.floor(b / DAY_MS);
 
-function timeOf({ from_ms: fromMs, until_ms: untilMs }, nowMs) {
+function timeOf(fact, nowMs) {
+  const { from_ms: fromMs, until_ms: untilMs } = fact;
   const from = isSameDay(fromMs, nowMs) ? clock(fromMs) : dayAndClock(fromMs);
-  return `for ${duration(untilMs - fromMs)}, ${from} to ${clock(untilMs)}, ${duration(Math.max(nowMs - untilMs, 0))} ago`;
+  const span = isFailover(fact) ? `at ${from}` : `for ${duration(untilMs - fromMs)}, ${from} to ${clock(untilMs)}`;
+  return `${span}, ${duration(Math.max(nowMs - untilMs, 0))} ago`;
 }
 
 function createIncident() {
@@ -22,7 +26,8 @@ function createIncident() {
 const alsoOn = ({ also_on: names }) => (names.length > 0 ? [`also on ${[...new Set(names)].join(', ')}`] : []);
 
 function relatedText(fact) {
-  return [`${fact.text} (${duration(fact.until_ms - fact.from_ms)} from ${clock(fact.from_ms)})`, ...alsoOn(fact)].join(', ');
+  const length = isFailover(fact) ? '' : `${duration(fact.until_ms - fact.from_ms)} `;
+  return [`${fact.text} (${length}from ${clock(fact.from_ms)})`, ...alsoOn(fact)].join(', ');
 }
 
 function incidentNote({ facts: [worst, ...others] }) {
@@ -41,7 +46,8 @@ function cutsOf({ members, incidents, incident_count: total }) {
 function updateIncident(item, incident, { nowMs, range }) {
   const [worst] = incident.facts;
   const [mark, link, time, then] = item.children;
-  const atMs = (worst.from_ms + worst.until_ms) / 2;
+  // The timeline has a failover from its end on, and the address has whole seconds.
+  const atMs = isFailover(worst) ? Math.ceil(worst.until_ms / 1000) * 1000 : (worst.from_ms + worst.until_ms) / 2;
   setText(mark, worst.severity === 'critical' ? '\u2715' : '!');
   setText(link, worst.text);
   setAttributes(link, { href: `${searchOf({ atMs, range })}#${worst.section}`, 'data-at-ms': Math.round(atMs) });
@@ -62,6 +68,7 @@ export function createIncidents(go) {
     event.preventDefault();
     go(Number(link.dataset.atMs));
     location.replace(link.hash);
+    focusSection(link.hash.slice(1));
   });
 
   function draw() {

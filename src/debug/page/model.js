@@ -159,8 +159,8 @@ function trafficOf(status, leader, nodes) {
 export const inOrder = (a, b) => a.localeCompare(b, 'en', { numeric: true });
 export const byName = (a, b) => inOrder(a.id, b.id);
 
-// `cluster` is from cluster.js, or null for a moment of the past.
-export function modelOf(status, cluster = null) {
+// `cluster` is from cluster.js. Only its alerts also apply to a moment of the past.
+export function modelOf(status, cluster = null, isNow = true) {
   const peers = new Map(status.raft.peers.map((peer) => [peer.id, peer]));
   const nodes = status.mesh.map((member) => nodeOf(member, status, peers)).sort(byName);
   const leader = nodes.find((node) => node.isLeader) ?? null;
@@ -168,7 +168,8 @@ export function modelOf(status, cluster = null) {
   const findings = findingsOf({ status, nodes, viewer });
   return {
     status,
-    cluster,
+    cluster: isNow ? cluster : null,
+    alerts: cluster?.alerts ?? [],
     atMs: status.as_of_ms,
     nodes,
     edges: edgesOf(nodes),
