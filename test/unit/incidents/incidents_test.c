@@ -329,7 +329,8 @@ static void an_absence_has_one_start_whoever_notices_it_first(void **state) {
                 records(B, &edge, "", edge_s, 130);
                 all_tell(A_TO_B "2.0 s 100-102; edge 100-130; a was not running 100-130\n");
                 struct incidents_story story = incidents_tell(witnesses, MEMBERS, 0);
-                assert_int_equal(incidents_down_from_ms(&story, "a", 1000 * down_s, 130000), 100000);
+                assert_int_equal(incidents_down_from_ms(&story, "a", 1000 * down_s, 130000),
+                                 100000);
                 assert_int_equal(incidents_down_from_ms(&story, "b", 101000, 103000), 101000);
                 incidents_story_close(&story);
             }
