@@ -228,14 +228,17 @@ def fail_over(cluster, fail, recover):
     fact = wait_until(lambda: next((one for at, one in failovers_of(old).items() if at > term), None), 30, "a failover")
     told = re.fullmatch(rf"the leader {old.name} was lost, and {new.name} took over in term \d+: "
                         r"writes paused for ([\d.]+) (m?s)", fact["text"])
-    expect(told and 0 <= fact["until_ms"] - fact["from_ms"] - float(told[1]) * {"s": 1000, "ms": 1}[told[2]] < 101, fact)
+    expect(told, fact)
+    told_ms = round(float(told[1]) * {"s": 1000, "ms": 1}[told[2]])
+    expect(0 <= fact["until_ms"] - fact["from_ms"] - told_ms < 100, fact)
     expect(failed_ms - patient(500) < fact["from_ms"] < silent_ms + patient(200), fact, failed_ms)
     expect(failed_ms < fact["until_ms"] < resumed_ms + patient(100), fact, resumed_ms)
     return fact
 
 
 # The text of the element that has the focus, if that begins on the screen and below the banner.
-FOCUS_IN_SIGHT = """(({ top }, { bottom }) => (top >= bottom && top < innerHeight ? document.activeElement.innerText : ''))(
+FOCUS_IN_SIGHT = """(({ top }, { bottom }) =>
+    (top >= bottom && top < innerHeight ? document.activeElement.innerText : ''))(
     document.activeElement.getBoundingClientRect(), document.getElementById('past').getBoundingClientRect())"""
 
 
@@ -302,7 +305,8 @@ def wait_for_start(browser, lead, at_ms):
 # Notes each time that the page tolerates a failure and also says that it would lose the quorum.
 WATCH_THE_QUORUM = """window.contradictions = []; new MutationObserver(() => {
     const text = ['health-text', 'findings'].map((id) => document.getElementById(id).textContent).join();
-    if (text.includes('loses the quorum') && document.getElementById('failures').textContent !== '0') contradictions.push(text);
+    const isTolerated = document.getElementById('failures').textContent !== '0';
+    if (isTolerated && text.includes('loses the quorum')) contradictions.push(text);
 }).observe(document.querySelector('.answers'), { subtree: true, childList: true })"""
 
 
