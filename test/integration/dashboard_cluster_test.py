@@ -31,7 +31,7 @@ def start(story, **settings):
 
 def wait_until_recorded(cluster):
     for node in cluster:
-        wait_until(lambda node=node: len(fetch(node, "history")["at_ms"]) >= 3, 60, "that it has saved its state")
+        wait_for_report(lambda node=node: len(fetch(node, "history")["at_ms"]) >= 3, "that it has saved its state")
 
 
 def fetch(node, page="cluster"):
@@ -56,11 +56,16 @@ def wait_for_text(browser, selector, text):
     return browser.text(selector)
 
 
+def wait_for_report(condition, what):
+    """Reports change once a second, so asking more often than this only takes CPU time."""
+    return wait_until(lambda: condition() or time.sleep(0.6), 60, what)
+
+
 def wait_for_finding(node, name, seconds, about=""):
     def find():
         return next((one for one in fetch(node, "status")["findings"]
                      if (one["name"], one["about"]) == (name, about) and one["for_ms"] >= 1000 * seconds), None)
-    return wait_until(find, 60, f"{name} for {seconds} s")
+    return wait_for_report(find, f"{name} for {seconds} s")
 
 
 def settled_incidents(cluster):
@@ -71,7 +76,7 @@ def settled_incidents(cluster):
         is_whole = not any("problem" in member for one in stories for member in one["members"])
         is_same = all(one["incidents"] == stories[0]["incidents"] for one in stories)
         return is_over and is_whole and is_same and stories[0]
-    return wait_until(agreed, 60, "that all members tell the same")["incidents"]
+    return wait_for_report(agreed, "that all members tell the same")["incidents"]
 
 
 def rows_of_all_pages(browser, cluster, count):
