@@ -6,7 +6,7 @@ import re
 import sys
 
 STAGES = ["accept.c", "receive.c", "authorize.c", "kv_service.c", "send.c", "finish.c"]
-OBSERVERS = ["use.c", "load.c", "audit.c"]
+OBSERVERS = ["use.c", "load.c", "audit.c", "access.c"]
 CYCLE_FILES_MAX = 3
 
 NOT_CODE = re.compile(r'/\*.*?\*/|"(?:\\.|[^"\\\n])*"|(?<=\bstruct )\w+', re.DOTALL)

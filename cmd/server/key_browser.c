@@ -1,6 +1,8 @@
 /* The dashboard reads keys as a client does: it posts stale reads to the event queue. Once
  * authentication is enabled, they are those of the user whose name and password the browser
  * sends. */
+#include "auth/access.h"
+#include "kv/values.h"
 #include "mirrors/mirrors.h"
 #include "server/data_json.h"
 #include "server/internal.h"
@@ -20,6 +22,7 @@ struct question {
     struct kv_request request;
     void (*take)(void *context, const struct kv_response *response); /* on the loop */
     void *context;
+    const char *address; /* of the browser, for the record of reads */
     enum status status;
     enum kv_problem problem;
     sem_t answered;
@@ -29,8 +32,11 @@ void server__browsed(struct server_call *call, const struct kv_response *respons
     struct question *question = (struct question *)call;
     question->status = response->status;
     question->problem = response->problem;
-    if (response->status == STATUS_OK)
+    if (response->status == STATUS_OK) {
+        struct auth_reader reader = {question->request.caller.user, question->address, "dashboard"};
+        kv_request_values(&question->request, response, auth_access_note, &reader);
         question->take(question->context, response);
+    }
     CHECK(sem_post(&question->answered) == 0);
 }
 
@@ -144,6 +150,7 @@ static enum status ask_as_user(struct server *s, const struct debug_client *clie
                                struct bytes prefix, struct question *question) {
     /* The pages name a key in their URLs. Only the tree looks at long keys, to say they exist. */
     question->request.omits_long_keys = question->take != take_tree;
+    question->address = client->address;
     enum status status = ask(s, question);
     if (question->problem >= KV_PROBLEM_NO_LOGIN &&
         question->problem <= KV_PROBLEM_PERMISSION_DENIED)
@@ -341,6 +348,7 @@ static enum status search(struct server *s, const struct debug_client *client,
 struct reader {
     struct server *server;
     struct kv_caller caller;
+    const char *address;
 };
 
 /* A user may read the reports but not their folders, so a refusal is no case for the audit log. */
@@ -350,6 +358,7 @@ static enum kv_problem read_as(void *context, const struct kv_request *request,
     struct question question = {.request = *request, .take = take, .context = take_context};
     question.request.is_stale = true;
     question.request.caller = reader->caller;
+    question.address = reader->address;
     (void)ask(reader->server, &question); /* take() is called only after a success */
     return question.problem;
 }
@@ -357,7 +366,7 @@ static enum kv_problem read_as(void *context, const struct kv_request *request,
 static enum status list_mirrors(struct server *s, const struct debug_client *client,
                                 struct bytes prefix, struct question *question,
                                 struct text_writer *w) {
-    struct reader reader = {s, question->request.caller};
+    struct reader reader = {s, question->request.caller, client->address};
     struct mirror_view view = {.read = read_as, .context = &reader};
     question->take = mirror_view_take_reports;
     question->context = &view;

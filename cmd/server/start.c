@@ -2,6 +2,7 @@
 #include "base/address.h"
 #include "base/networks.h"
 #include "os/logger.h"
+#include "server/access_file.h"
 #include "server/internal.h"
 #include "server/protections.h"
 #include "server/restarts.h"
@@ -217,9 +218,11 @@ static enum status count_start(struct server *s) {
     if (status == STATUS_DISK_FULL)
         log_error("no disk space to record this start",
                   log_text("data_dir", s->settings->data_dir));
-    if (status == STATUS_OK)
-        restarts_note_start(s->settings->data_dir, &s->reporter.report);
-    return status;
+    if (status != STATUS_OK)
+        return status;
+    restarts_note_start(s->settings->data_dir, &s->reporter.report);
+    s->access_file = access_file_new(s->settings->data_dir, s->log, &s->summary.identity, s->auth);
+    return STATUS_OK;
 }
 
 static enum status use_jwt(struct server *s) {

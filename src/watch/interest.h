@@ -55,6 +55,11 @@ struct interest {
 SLIST_HEAD(interest_bucket, interest);
 RB_HEAD(interest_tree, interest);
 
+static inline struct kv_span watch__interest_span(const struct interest *interest) {
+    const bool is_open = interest->is_range && interest->end.data == nullptr;
+    return (struct kv_span){interest->key, is_open ? kv_smallest_key() : interest->end};
+}
+
 static inline bool watch__interest_drops(const struct interest *interest,
                                          const struct kv_event *event) {
     return event->is_delete ? interest->drops_deletes : interest->drops_puts;

@@ -281,6 +281,15 @@ void rpc_client_clients(struct rpc_client *client, uint64_t timeout_ms,
         outcome_unreadable(ret_outcome);
 }
 
+void rpc_client_access(struct rpc_client *client, struct arena *memory, uint64_t timeout_ms,
+                       struct access_record *ret_record, struct rpc_outcome *ret_outcome) {
+    struct bytes body;
+    if (ask(client, "/phalanx.v1.ClusterService/GetAccess", grpc_empty_slice(), timeout_ms,
+            ret_outcome, &body) &&
+        !rpc__access_decode(body, memory, ret_record))
+        outcome_unreadable(ret_outcome);
+}
+
 void rpc_client_page(struct rpc_client *client, struct bytes request, uint64_t timeout_ms,
                      struct bytes *ret_response, struct rpc_outcome *ret_outcome) {
     struct bytes body;

@@ -29,6 +29,8 @@ static const struct rpc__method methods[] = {
      .codec = CODEC(.encode_report = rpc__report_encode)},
     {"/phalanx.v1.ClusterService/GetClients", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,
      .on_call = rpc__clients_on_call, .flags = RPC__RELAYED},
+    {"/phalanx.v1.ClusterService/GetAccess", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,
+     .on_call = rpc__access_on_call, .flags = RPC__RELAYED},
     {"/phalanx.v1.ClusterService/GetPage", RPC__UNARY, RPC__FOR_USERS, RPC__SMALL,
      .on_call = rpc__page_on_call, .flags = RPC__RELAYED},
     {"/phalanx.v1.ClusterService/GetPlacement", RPC__UNARY, RPC__FOR_USERS, RPC__SMALL,

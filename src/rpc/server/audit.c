@@ -1,5 +1,6 @@
 #include "rpc/server/audit.h"
 
+#include "rpc/server/access.h"
 #include "rpc/server/caller.h"
 
 #include <inttypes.h>
@@ -130,6 +131,8 @@ static void write_line(struct rpc_call *call, const struct rpc__answer *answer) 
 }
 
 void rpc__audit(struct rpc_call *call, const struct rpc__answer *answer) {
+    if (call->has_request && (answer->code == GRPC_STATUS_OK || !is_denial(call->route, answer)))
+        rpc__access_note_answer(call, answer);
     if (is_logged(call, answer))
         write_line(call, answer);
 }

@@ -51,7 +51,7 @@ struct bytes rpc__sender_encode(const struct rpc_call *call,
                                 uint8_t memory[static RPC__SENDER_BYTES_MAX]) {
     const struct kv_sender *sender = &call->request.sender;
     struct wire_writer w = wire_writer_of(memory, RPC__SENDER_BYTES_MAX);
-    if (call->has_request && kv_request_is_write(&call->request)) {
+    if (call->has_request && rpc__needs_sender(&call->request)) {
         wire_put_bytes(&w, bytes_of(sender->address.data, sender->address.len));
         wire_put_bytes(&w, sender->name);
         wire_put(&w, sender->message.data, sender->message.len);

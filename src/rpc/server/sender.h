@@ -11,6 +11,11 @@ struct rpc_call;
 /* Metadata of a forwarded call: rpc__sender_encode(). It counts only with a member's ticket. */
 #define RPC__SENDER "phalanx-sender-bin"
 
+/* An inspection needs one for the record of reads (access.h). */
+static inline bool rpc__needs_sender(const struct kv_request *request) {
+    return kv_request_is_write(request) || request->operation == KV_INSPECT;
+}
+
 /* Find the sender of a call that has arrived on a connection, before its caller is shared. Does
  * nothing for a call inside the server. Queue's thread. */
 void rpc__sender_find(struct rpc_call *call);
@@ -22,7 +27,7 @@ bool rpc__is_from_member(const struct rpc_call *call);
  * link closes before the response. Queue's thread. */
 void rpc__detour_find(struct rpc_call *call);
 
-/* What a node says of the sender when it forwards a call; empty for a read. Borrows `memory`. */
+/* What a node says of the sender when it forwards a call that needs one. Borrows `memory`. */
 #define RPC__SENDER_BYTES_MAX (4 + IP_V6_BYTES + KEY_BYTES_MAX + KV_MESSAGE_BYTES_MAX)
 struct bytes rpc__sender_encode(const struct rpc_call *call,
                                 uint8_t memory[static RPC__SENDER_BYTES_MAX]);

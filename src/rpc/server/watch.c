@@ -1,6 +1,7 @@
 #include "rpc/server/watch.h"
 
 #include "os/clock.h"
+#include "rpc/server/access.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/denial.h"
 #include "rpc/server/in_process.h"
@@ -461,6 +462,17 @@ static struct rpc__watch_pieces *pieces_of(struct rpc_watch_writer *writer,
     return &writer->pieces[i];
 }
 
+/* The record has whole seconds, so a busy watcher takes its lock only once in each. */
+static void note_read(struct rpc_watch *watch, const struct watch_answer *answer) {
+    const struct rpc__origin *origin = rpc__stream_origin(watch->stream);
+    const uint64_t now_s = origin->identity.user.len > 0 ? clock_unix_ms() / 1000 : 0;
+    if (now_s != 0 && now_s == watch->noted_at_s && answer->id == watch->noted_id)
+        return;
+    watch->noted_at_s = now_s;
+    watch->noted_id = answer->id;
+    rpc__access_note_stream(origin, &answer->span);
+}
+
 static enum status send_events(struct rpc_watch_writer *writer, struct rpc_watch *watch,
                                struct watch_answer answer, struct rpc__watch_pieces *pieces) {
     struct rpc__watch_encoding *encodings = writer->encodings[pieces - writer->pieces];
@@ -469,6 +481,7 @@ static enum status send_events(struct rpc_watch_writer *writer, struct rpc_watch
     if (pieces->content != answer.content &&
         !encode(watch, &answer, &encodings[answer.has_previous], pieces))
         return STATUS_OVERLOAD;
+    note_read(watch, &answer);
     if (!answer.is_repeat)
         watch->repeated_bytes = 0;
     answer.is_repeat = answer.is_repeat && may_repeat(watch, pieces);
@@ -481,6 +494,7 @@ enum status rpc_watch_send(struct rpc_watch_writer *writer, struct rpc_watch *wa
     struct rpc__watch_pieces *pieces = pieces_of(writer, watch->api);
     if (answer->kind == WATCH_EVENTS && watch->api->encode_events != NULL)
         return send_events(writer, watch, *answer, pieces);
+    watch->noted_at_s = 0; /* a new watcher may reuse the ID */
     if (answer->kind == WATCH_COMPACTED) {
         rpc__watch_parts_clear(&watch->parts);
         atomic_store(&watch->parts.is_fragmented, false);

@@ -46,6 +46,8 @@ struct rpc_watch {
     struct admission_reservation memory; /* of its watchers, and of the wishes for them */
     struct rpc__watch_parts parts;
     size_t repeated_bytes; /* what the repeats of its last events are charged */
+    int64_t noted_id;      /* the watcher whose events were last recorded as a read, */
+    uint64_t noted_at_s;   /* and when; 0: none */
 };
 
 struct rpc__watch_api {
