@@ -3,6 +3,7 @@
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
+#include "phalanx/shared/member_survey.h"
 #include "pki/pki.h"
 
 #include <inttypes.h>
@@ -21,10 +22,7 @@ struct client {
 _Static_assert(MEMBERS_MAX <= 32, "a bit for each");
 
 struct survey {
-    struct cli_flags flags; /* for asking one member */
-    struct rpc_members members;
-    bool is_counted[MEMBERS_MAX];
-    struct rpc_outcome failures[MEMBERS_MAX]; /* why each uncounted member is missing */
+    struct cli_member_survey asking;
     struct node_clients response;
     struct client *clients;
     size_t count;
@@ -37,7 +35,8 @@ struct survey {
 static void attempt_clients(void *context, struct rpc_client *client, uint64_t timeout_ms,
                             struct rpc_outcome *ret_outcome) {
     struct survey *s = context;
-    rpc_client_clients(client, least(timeout_ms, s->flags.timeout_ms), &s->response, ret_outcome);
+    rpc_client_clients(client, least(timeout_ms, s->asking.flags.timeout_ms), &s->response,
+                       ret_outcome);
 }
 
 static struct bytes user_of(const struct node_client_row *row) {
@@ -81,58 +80,12 @@ static void add_certificate(struct survey *s, const struct node_client_certifica
         known->connections += added->connections;
 }
 
-/* Each member counts once, at whichever address it responds. */
-static void ask(struct survey *s, struct cli_caller *caller, size_t index, uint64_t relayed_to,
-                struct rpc_outcome *ret_outcome) {
-    cli_caller_ask_member(caller, index, relayed_to, attempt_clients, s, ret_outcome);
-    for (size_t member = 0; ret_outcome->code == RPC_OK && member < s->members.count; member++) {
-        if (s->is_counted[member] || s->members.members[member].id != s->response.member)
-            continue;
-        s->is_counted[member] = true;
-        for (size_t i = 0; i < s->response.count; i++)
-            add_row(s, &s->response.rows[i], member);
-        for (size_t i = 0; i < s->response.certificate_count; i++)
-            add_certificate(s, &s->response.certificates[i]);
-    }
-}
-
-static void ask_member(struct survey *s, const struct cli_caller *first, size_t member) {
-    struct rpc_outcome *failure = &s->failures[member];
-    s->flags.addresses = s->members.members[member].address;
-    struct cli_caller *caller =
-        s->flags.addresses[0] != '\0' ? cli_caller_new_beside(first, &s->flags) : NULL;
-    *failure = (struct rpc_outcome){.code = RPC_UNAVAILABLE, .detail = "its address is unknown"};
-    if (caller != NULL)
-        ask(s, caller, 0, 0, failure);
-    cli_caller_free(caller);
-    if (failure->code == RPC_OK)
-        *failure = (struct rpc_outcome){.code = RPC_UNAVAILABLE,
-                                        .detail = "another node responds at its address"};
-}
-
-/* The given addresses come first: they may be tunnels to members that are not reachable otherwise.
- * False: the user is not permitted. */
-static bool ask_all(struct survey *s, struct cli_caller *caller) {
-    size_t relay = 0;
-    for (size_t member = 0; member < s->members.count; member++)
-        s->is_counted[member] = s->members.members[member].is_invited; /* not started yet */
-    for (size_t i = 0; i < cli_caller_count(caller); i++) {
-        struct rpc_outcome outcome;
-        ask(s, caller, i, 0, &outcome);
-        relay = outcome.code == RPC_OK ? i : relay;
-        if (outcome.code != RPC_PERMISSION_DENIED)
-            continue;
-        cli_error("clients: %s: %s: %s; it needs the role root", cli_caller_address(caller, i),
-                  rpc_code_name(outcome.code), outcome.detail);
-        return false;
-    }
-    for (size_t member = 0; member < s->members.count; member++) {
-        if (!s->is_counted[member])
-            ask(s, caller, relay, s->members.members[member].id, &s->failures[member]);
-        if (!s->is_counted[member])
-            ask_member(s, caller, member);
-    }
-    return true;
+static void take_clients(void *context, size_t member) {
+    struct survey *s = context;
+    for (size_t i = 0; i < s->response.count; i++)
+        add_row(s, &s->response.rows[i], member);
+    for (size_t i = 0; i < s->response.certificate_count; i++)
+        add_certificate(s, &s->response.certificates[i]);
 }
 
 /* ---- Order ----------------------------------------------------------------------------------- */
@@ -173,9 +126,9 @@ static void print_json_client(struct json *json, const struct survey *s,
     for (size_t i = 0; i < NODE_MEASURES; i++)
         json_u64(json, names[i], client->sum.measures[i]);
     json_open(json, "members", '[');
-    for (size_t i = 0; i < s->members.count; i++)
+    for (size_t i = 0; i < s->asking.members.count; i++)
         if (client->members >> i & 1)
-            json_text(json, NULL, s->members.members[i].name);
+            json_text(json, NULL, s->asking.members.members[i].name);
     json_close(json, ']');
     json_close(json, '}');
 }
@@ -209,16 +162,7 @@ static void print_json(const struct survey *s) {
         print_json_client(&json, s, &s->clients[i]);
     json_close(&json, ']');
     print_json_certificates(&json, s);
-    json_open(&json, "missing", '[');
-    for (size_t i = 0; i < s->members.count; i++) {
-        if (s->is_counted[i])
-            continue;
-        json_open(&json, NULL, '{');
-        json_text(&json, "member", s->members.members[i].name);
-        json_text(&json, "error", s->failures[i].detail);
-        json_close(&json, '}');
-    }
-    json_close(&json, ']');
+    cli_member_survey_print_missing(&s->asking, &json);
     cli_json_end(&json);
 }
 
@@ -236,10 +180,10 @@ static void print_row(const struct survey *s, const struct client *client, int u
            measures[NODE_MESSAGES], text_print_size(size, measures[NODE_BYTES]),
            measures[NODE_WATCHES], text_print_latency(wait, measures[NODE_WAIT_US]));
     const char *separator = " ";
-    for (size_t i = 0; i < s->members.count; i++) {
+    for (size_t i = 0; i < s->asking.members.count; i++) {
         if ((client->members >> i & 1) == 0)
             continue;
-        printf("%s%s", separator, s->members.members[i].name);
+        printf("%s%s", separator, s->asking.members.members[i].name);
         separator = ",";
     }
     putchar('\n');
@@ -282,47 +226,35 @@ static void print_certificates(const struct survey *s) {
     }
 }
 
-/* Returns whether all members are counted. */
-static bool warn_of_missing(const struct survey *s) {
-    bool is_complete = true;
-    (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
-    for (size_t i = 0; i < s->members.count; i++) {
-        const struct rpc_member *member = &s->members.members[i];
-        if (s->is_counted[i])
-            continue;
-        is_complete = false;
-        cli_error("clients: the clients of %s (%s) are missing: %s%s", member->name,
-                  member->address, s->failures[i].detail,
-                  s->failures[i].code == RPC_UNAVAILABLE
-                      ? "; if it is running, add an address that reaches it to -addr"
-                      : "");
-    }
-    return is_complete;
-}
-
 static enum cli_exit show(void *context, struct cli_caller *caller) {
     struct survey *s = context;
-    enum cli_exit end = cli_caller_members(caller, "clients", &s->members);
+    enum cli_exit end = cli_caller_members(caller, "clients", &s->asking.members);
     if (end != CLI_EXIT_OK)
         return end;
-    s->clients = calloc(s->members.count * NODE_CLIENT_ROWS_MAX + 1, sizeof *s->clients);
-    s->certificates = calloc(s->members.count * NODE_CLIENT_ROWS_MAX + 1, sizeof *s->certificates);
+    s->clients = calloc(s->asking.members.count * NODE_CLIENT_ROWS_MAX + 1, sizeof *s->clients);
+    s->certificates =
+        calloc(s->asking.members.count * NODE_CLIENT_ROWS_MAX + 1, sizeof *s->certificates);
     CHECK(s->clients != NULL && s->certificates != NULL);
-    if (!ask_all(s, caller))
+    if (!cli_member_survey_run(&s->asking, caller))
         return CLI_EXIT_ERROR;
     sort(s);
-    (s->flags.is_json ? print_json : print_text)(s);
-    if (!s->flags.is_json && s->certificate_count > 0)
+    (s->asking.flags.is_json ? print_json : print_text)(s);
+    if (!s->asking.flags.is_json && s->certificate_count > 0)
         print_certificates(s);
-    return warn_of_missing(s) ? CLI_EXIT_OK : CLI_EXIT_UNAVAILABLE;
+    return cli_member_survey_warn(&s->asking, "clients") ? CLI_EXIT_OK : CLI_EXIT_UNAVAILABLE;
 }
 
 enum cli_exit cli_run_clients(const struct cli_invocation *invocation) {
     struct survey *s = calloc(1, sizeof *s);
     CHECK(s != NULL);
-    s->flags = *invocation->flags;
-    if ((s->flags.given & CLI_FLAG_BIT(CLI_FLAG_TIMEOUT)) == 0)
-        s->flags.timeout_ms = ASK_MS;
+    s->asking = (struct cli_member_survey){.command = "clients",
+                                           .flags = *invocation->flags,
+                                           .context = s,
+                                           .attempt = attempt_clients,
+                                           .responder = &s->response.member,
+                                           .take = take_clients};
+    if ((s->asking.flags.given & CLI_FLAG_BIT(CLI_FLAG_TIMEOUT)) == 0)
+        s->asking.flags.timeout_ms = ASK_MS;
     enum cli_exit end = cli_caller_run(invocation->flags, show, s);
     free(s->clients);
     free(s->certificates);
