@@ -98,6 +98,7 @@ enum cli_exit cli_run_backup_unseal(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_export(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_history(const struct cli_invocation *invocation);
 enum cli_exit cli_run_invite(const struct cli_invocation *invocation);
+enum cli_exit cli_run_access(const struct cli_invocation *invocation);
 enum cli_exit cli_run_whoami(const struct cli_invocation *invocation);
 enum cli_exit cli_run_keygen(const struct cli_invocation *invocation);
 enum cli_exit cli_run_cert(const struct cli_invocation *invocation);

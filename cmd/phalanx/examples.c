@@ -61,6 +61,7 @@ static const struct {
     {"backup failover", "s3://bucket/prefix -cluster 72a59b3eddce3c44"},
     {"backup unseal", "s3://bucket/prefix 00000001c08c1ddc"},
     {"backup history", "s3://bucket/prefix config/color"},
+    {"access", "shop/prod/secrets"},
     {"hide", "shop/prod/secrets/DB_PASSWORD"},
     {"unhide", "shop/prod/secrets/DB_PASSWORD"},
     {"invite", "ann -read shop/prod -write shop/staging -ttl 1d > ann.env"},

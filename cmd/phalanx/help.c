@@ -27,7 +27,7 @@ static const struct {
     {"migration", "Export and import", " export import "},
     {"membership", "Membership and placement", " members member transfer-leader leader reads "},
     {"security", "Security",
-     " invite whoami hide unhide keygen cert revocations login auth user role "},
+     " invite whoami access hide unhide keygen cert revocations login auth user role "},
     {"setup", "Setup", " context version completion help "},
 };
 

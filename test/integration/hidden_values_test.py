@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Old values stay hidden on every reading path: before an invitation, and after `phalanx hide`."""
+"""Old values stay hidden on every reading path: before an invitation, and after `phalanx hide`. The same model
+checks that each read is recorded."""
 
 import base64
 import json
@@ -13,8 +14,19 @@ from support.browser import find_browser
 from support.client import CallFailed
 from support.data_tab import DataTab, start_dashboard
 from support.proto import cluster, etcd_kv, inspect
+from support.reading_paths import (
+    ELECTION,
+    METHODS,
+    NAMES_ONLY,
+    OWN_KEY,
+    PATHS,
+    WITHOUT_VALUES,
+    Record,
+    Visitor,
+    has_value_field,
+)
 from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE
-from support.story import wait_until
+from support.story import ROOT, wait_until
 from support.team import Person, Team
 from support.watch import EtcdWatch, Watch
 from support.ways_in import Json, tls_context
@@ -569,6 +581,50 @@ class Reader:
         visible = set().union(*(self.model.visible(self.user, key) for key in self.keys))
         expect(set(re.findall(r"<\d+ .*?>", text)) <= visible, self.user, "sees hidden values in", text)
 
+    def aim(self, visitor, target, chance):
+        """Chooses the key and the revision to read. Returns the value there, and whether that is hidden."""
+        if target == "own":
+            visitor.key, visitor.revision = OWN_KEY, self.client.put(OWN_KEY, "own-value").revision
+            visitor.call("etcdserverpb.KV/Range", key=OWN_KEY, count_only=True)  # its node has applied the put
+            return "own-value", False
+        if target == "leader":
+            visitor.key = ELECTION + b"/7"
+            return "leader-value", False
+        revisions = self.model.states if target == "past" else [self.model.revision]
+        found = [(key, revision) for revision in revisions for key in self.keys if key in self.model.states[revision]]
+        if not found:
+            return self.aim(visitor, "own", chance)
+        key, visitor.revision = chance.choice(found)
+        visitor.key = key.encode()
+        return (self.model.states[visitor.revision][key],
+                visitor.revision < self.model.hidden_until(self.user, (key, "")))
+
+    def check_record(self, record, chance):
+        visitor = Visitor(self.team, self.node, self.user, self.client)
+        visitor.call("etcdserverpb.Lease/LeaseGrant", ID=7, TTL=3600)
+        visitor.call("v3electionpb.Election/Campaign", name=ELECTION, lease=7, value=b"leader-value")
+        for name, path in PATHS.items():
+            if path.user not in ("any", "root" if self.user == "root" else "guest"):
+                continue
+            value, is_hidden = self.aim(visitor, path.target, chance)
+            record.mark()
+            try:
+                got = str(path.read(visitor))
+            except CallFailed as failed:
+                expect(is_hidden and failed.detail == COMPACTED, name, failed)
+                continue
+            expect(not is_hidden and (value in got or not path.shows), name, value, got[:1000])
+            if path.shows:
+                self.expect_only_visible(got)
+            record.expect_read(self.user, [visitor.key, *map(str.encode, re.findall(r"<\d+ (\S+?)>", got))], name)
+        self.aim(visitor, "own", chance)
+        for name, read in NAMES_ONLY.items():
+            record.mark()
+            expect("own-value" not in str(read(visitor)) and not record.new_reads(self.user), name, "shows no value")
+        revision = visitor.call("etcdserverpb.Lease/LeaseRevoke", ID=7).header.revision
+        for later in range(self.model.revision + 1, revision + 1):  # those writes have changed none of KEYS
+            self.model.states[later] = self.model.states[later - 1]
+
     def check_all(self, chance):
         for span in self.spans:
             until = self.model.hidden_until(self.user, span)
@@ -635,8 +691,8 @@ class Operator:
 
 @test
 def every_reading_path_agrees_with_a_model(story):
-    team = Team(story, size=3, DEBUG_PAGES="on")
-    operator = Operator(team)
+    team = Team(story, size=3, DEBUG_PAGES="on", DEBUG_KEYS="on")
+    operator, record = Operator(team), Record(team)
     for _ in range(story.rounds(4)):
         for step in operator.invite, *story.random.choices((operator.invite, operator.hide, operator.unhide), k=2):
             for _ in range(story.random.randint(1, 3)):
@@ -644,7 +700,22 @@ def every_reading_path_agrees_with_a_model(story):
             step()
         operator.wait_for_all_members()
         for user, person in operator.people.items():
-            Reader(team, operator.model, user, person).check_all(story.random)
+            reader = Reader(team, operator.model, user, person)
+            reader.check_all(story.random)
+            reader.check_record(record, story.random)
+            operator.wait_for_all_members()
+
+
+@test
+def every_method_is_a_reading_path_or_returns_no_values(_story):
+    """A new method fails here until it is in PATHS, or in WITHOUT_VALUES if its response has no field for one."""
+    reading = {path.method for path in PATHS.values()}
+    for name, method in METHODS.items():
+        is_without = method.name in WITHOUT_VALUES.get(method.containing_service.name, "").split()
+        expect((name in reading) != is_without, name, "must be in exactly one list of support/reading_paths.py")
+        expect(not is_without or not has_value_field(method.output_type), name, "returns values")
+    files = [path.read_text() for folder in ("phalanx", "etcd") for path in (ROOT / "proto" / folder).rglob("*.proto")]
+    expect(len(re.findall(r"(?m)^\s*rpc ", "".join(files))) == len(METHODS), "METHODS lacks a proto file")
 
 
 if __name__ == "__main__":
