@@ -86,7 +86,7 @@ def main():
     keys = number("BENCH_KEYS", 100000)
     parts = os.environ.get("BENCH_PARTS", "ratios etcd go-client cores bulk consensus throughput footprint cluster "
                                           "backup large neighbors grpc-io pipeline value-cost distant across-members "
-                                          "cli commands fleet cities write-cost polling").split()
+                                          "cli commands fleet cities write-cost polling access").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -115,6 +115,8 @@ def main():
             run_script(build, "fleet_cost.py")
         if "write-cost" in parts:
             run_script(build, "write_cost.py")
+        if "access" in parts:
+            run_script(build, "access_cost.py")
         if "cities" in parts:
             run_script(build, "cities.py")
         if "bulk" in parts:

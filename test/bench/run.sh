@@ -7,7 +7,7 @@
 #   BENCH_LEASE_KEYS=1500000         of the lease that is revoked
 #   BENCH_PARTS="ratios etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors
 #                grpc-io pipeline value-cost distant across-members cli commands fleet cities write-cost polling
-#                kubernetes"
+#                access kubernetes"
 #                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
@@ -35,6 +35,8 @@
 #                50 services, relative to the previous release; needs root
 #   write-cost   one node: instructions of a put and of an imported key, relative to the previous release; needs
 #                valgrind
+#   access       one node: instructions of a get, a put and a watch event with and without a login, relative to
+#                BENCH_BEFORE or the previous release; `phalanx access` with 1,000 users at a distance. Needs valgrind
 #   cities       latency from five emulated cities, with gets beside etcd's; needs root
 #   kubernetes-table   one run of the main phases of the part kubernetes. Only when asked for
 #   consensus    the engine alone
