@@ -66,11 +66,6 @@ static void note_anonymous(const struct kv_request *request, bool is_txn) {
         kv_request_values(request, nullptr, note_anonymous_span, nullptr);
 }
 
-/* The mark of a forwarded call is not enough, because any client can send it. */
-static bool is_from_node(const struct rpc_call *call) {
-    return call->is_forwarded || rpc__is_from_member(call);
-}
-
 void rpc__access_note_answer(struct rpc_call *call, const struct rpc__answer *answer) {
     const struct kv_request *request = &call->request;
     const bool is_ok = answer->code == GRPC_STATUS_OK;
@@ -83,7 +78,7 @@ void rpc__access_note_answer(struct rpc_call *call, const struct rpc__answer *an
         note_anonymous(request, is_txn);
         return;
     }
-    if (is_from_node(call))
+    if (rpc_call_is_forwarded(call)) /* such a call has a user only if a member has signed it */
         return;
     if (is_ok && request->operation == KV_READ_TXN && request->page_bytes > 0)
         note_first_pages(call, answer);
