@@ -81,6 +81,7 @@ def it_lists_who_may_read_and_who_did_also_after_the_user_is_deleted(story):
     bob.ok("env", "shop/prod", "--", "true")
     for words in ("get", "shop/prod/PASSWORD"), ("export", "shop/prod"), ("env", "shop/prod", "--", "true"):
         expect(eve(*words)[0] == ERROR, "a refusal is no read")
+    root.ok("put", "shop/staging/PORT", "2")
     eve.ok("log", "-diff")
     root.ok("user", "delete", "bob")
 
@@ -196,7 +197,7 @@ def web_tokens_leased_reads_and_large_revisions_are_recorded(story):
     team = Team(story, size=3, JWT_KEY=key)
     for user in "ann", "bob", "eve":
         team.invite(user, "-read", "shop")
-    team.root.ok("reads", "set", "shop/", "everywhere")
+    expect(team.root("reads", "set", "shop/", "everywhere")[0] == OK)
     for node in team.nodes:
         team.connect("ann", node).get("shop/leased")
         expect(any(read.key == b"shop/leased" for read in record_of(team, node).reads))

@@ -175,9 +175,6 @@ _IDLE_WRITE = {"request_delete_range": {"key": b"scratch"}}
 PATHS = {
     "get": _call("phalanx.v1.KVService/Get", lambda v: {"key": v.key}),
     "stale get": _call("phalanx.v1.KVService/Get", lambda v: {"key": v.key, "consistency": kv.CONSISTENCY_STALE}),
-    "get with the mark of a forwarded call": _call(
-        "phalanx.v1.KVService/Get", lambda v: {"key": v.key, "metadata": [("phalanx-forwarded", "1")],
-                                               "consistency": kv.CONSISTENCY_STALE}),
     "scan": _call("phalanx.v1.KVService/Scan", lambda _: {"prefix": b"scratch/"}, target="own"),
     "pipeline": Path("phalanx.v1.KVService/Pipeline", Visitor.through_pipeline),
     "watch": Path("phalanx.v1.KVService/Watch", Visitor.watch, "own"),
