@@ -38,7 +38,9 @@ void rpc__call_address(const struct rpc_call *call,
         const char *host = strncmp(peer, "ipv", 3) == 0 ? peer + strlen("ipv4:") : peer;
         host += strncmp(host, "%5B", 3) == 0 ? 3 : *host == '[';
         *strrchr(peer, ':') = '\0';
-        snprintf(ret_address, NODE_CLIENT_BYTES_MAX, "%s", host);
+        len = strnlen(host, NODE_CLIENT_BYTES_MAX - 1); /* snprintf() would add 0.5 % to a get */
+        memcpy(ret_address, host, len);
+        ret_address[len] = '\0';
     }
     ret_address[strcspn(ret_address, "%]")] = '\0';
     gpr_free(peer);
