@@ -87,7 +87,8 @@ def instructions(story, program, has_login):
         subprocess.run(["callgrind_control", option, str(server.process.pid)], check=True, capture_output=True)
 
     control("--instr=on")
-    client.get("app/0")
+    for number in range(KEYS):  # the first read of a key writes an audit line
+        client.get(f"app/{number}")
     found = {}
     for number, (name, work) in enumerate(WORK.items(), 1):
         control("--zero")
