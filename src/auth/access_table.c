@@ -101,10 +101,13 @@ static void insert_at(struct access_table *table, size_t at, struct access_entry
 }
 
 static void remove_at(struct access_table *table, size_t at) {
-    table->name_bytes -= row_at(table, at)->user.len + row_at(table, at)->key.len;
-    free(table->entries[at]);
+    CHECK(at < table->count);
+    struct access_entry *entry = table->entries[at];
+    table->name_bytes -= entry->row.user.len + entry->row.key.len;
     memmove((void *)&table->entries[at], (void *)&table->entries[at + 1],
             (--table->count - at) * sizeof(struct access_entry *));
+    table->entries[table->count] = nullptr;
+    free(entry);
 }
 
 /* The entry of exactly these keys. With `may_widen`, else the narrowest that holds them. */
