@@ -19,7 +19,6 @@ import du_growth
 import footprint
 import go_client
 import growth
-import kubernetes_table
 import large_state
 import million
 import mirror_cost
@@ -129,8 +128,6 @@ def main():
             import steady_writes  # it needs grpcio
 
             steady_writes.measure(programs, results, numbers("BENCH_RATES", "10 100 1000"))
-        if "kubernetes-table" in parts:
-            kubernetes_table.measure(programs, results, objects=max(numbers("BENCH_OBJECTS", "150000")))
         for part in ("ratios", "polling", "echo", "builds", "grpc-io"):
             if part in parts:
                 paired.measure(part, programs, results, rounds=number("BENCH_PAIRS", 8),

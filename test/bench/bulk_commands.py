@@ -42,6 +42,8 @@ class Shape(NamedTuple):
 SHAPES = {"small": Shape(1), "large": Shape(10), "full": Shape(1, 800_000)}
 ROUND_TRIP_MS = 10  # calls that are sent together must leave before the first response arrives
 LOG_ROUNDS, LOG_MS_MAX = 11, 100
+PUBLISHED = ("`import` of `data/`", "`scan -prefix data/`", "*etcdctl:* `get --prefix data/`",
+             "`mirror data DIR -once`", "`cp app copy`", "`log app -limit 20`")
 
 # A child's peak memory starts at that of its parent, so a small process runs the command.
 LAUNCHER = """import os, sys
@@ -233,13 +235,19 @@ def costs_at(programs: Programs, results: Results, label: str) -> dict[str, Cost
         return costs
 
 
-def measure(programs: Programs, results: Results) -> None:
-    costs = {label: costs_at(programs, results, label) for label in SHAPES}
+def table_of(costs: dict[str, dict[str, Cost]], names: Iterable[str]) -> Table:
     table = Table("bulk command, small store / large store / full history", "round trips", "traffic (kB)",
                   "CPU time (ms)", "peak memory (MB)", f"time at a round trip of {ROUND_TRIP_MS} ms (ms)",
                   "server's CPU time (ms)")
+    for name in names:
+        cells = zip(*(costs[label][name] for label in SHAPES), strict=True)
+        table.add(name, *(" / ".join(f"{value:,.0f}" for value in cell) for cell in cells))
+    return table
+
+
+def measure(programs: Programs, results: Results) -> None:
+    costs = {label: costs_at(programs, results, label) for label in SHAPES}
     for name in costs["small"]:
-        row = {label: costs[label][name] for label in SHAPES}
-        results.add("bulk-command", command=name, **{label: cost._asdict() for label, cost in row.items()})
-        table.add(name, *(" / ".join(f"{value:,.0f}" for value in cell) for cell in zip(*row.values(), strict=True)))
-    table.publish()
+        results.add("bulk-command", command=name, **{label: costs[label][name]._asdict() for label in SHAPES})
+    table_of(costs, costs["small"]).print()
+    table_of(costs, (name for name in PUBLISHED if name in costs["small"])).publish()

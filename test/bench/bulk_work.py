@@ -40,7 +40,7 @@ def report(results, kind, rows):
         table.add(metric, *(amount(float(f"{value:.3g}")) for value in values.values()),
                   *(f"{ours / other:.2f}" for other in others))
         results.add(kind, metric=metric, **values)
-    table.publish()
+    table.print()
 
 
 def call(channel, method, request):

@@ -73,7 +73,7 @@ def publish(lines):
     table = Table("request, `GRPC_THREADS`", "all threads (µs)", "busiest thread", "replica steps")
     for (op, threads), line in lines.items():
         table.add(f"{op}, {threads}", *(amount(line[field]) for field in ("total_us", "thread_us", "replica_us")))
-    table.publish()
+    table.print()
 
 
 def measure(programs, results, rounds, seconds):

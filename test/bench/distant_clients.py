@@ -39,4 +39,4 @@ def measure(programs, results):
             etcd, *ours = (puts_per_second(program, server, clients, value_bytes) for server in servers)
             results.add("distant", clients=clients, value_bytes=value_bytes, etcd=etcd, memory_mb=MEMORY_MB, ours=ours)
             table.add(f"{clients} of {value_bytes // 1000} kB", amount(etcd), *(f"{rate / etcd:.2f}" for rate in ours))
-    table.publish()
+    table.print()

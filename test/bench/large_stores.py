@@ -329,7 +329,7 @@ def publish(store, columns):
         ours, *others = (column[title] for column in columns.values())
         table.add(title, *map(cell, (ours, *others)),
                   *(f"{ours / other:.2f}" if ours and other and title != "keys" else "" for other in others))
-    table.publish()
+    table.print()
 
 
 def take_fewer_keys(programs, store, keys):
@@ -348,7 +348,7 @@ def publish_growth(columns):
     table = Table(f"relative to {fewest:,} keys", *(f"{keys:,} keys" for keys, _ in others))
     for title in (PUTS, GETS, WRITTEN, MEMORY):
         table.add(title.partition(" (")[0], *(amount(column[title] / base[title]) for _, column in others))
-    table.publish()
+    table.print()
 
 
 def measure(programs, results, store):

@@ -73,7 +73,7 @@ def overwrites_near_the_quota(story):
         *_, control_kb = measure(story, keys, value_bytes, min(count, CONTROL_PUTS_MAX))
         table.add(quota_mb, f"{value_bytes:,}", amount(slowest_s), defragmentations, amount(written_kb),
                   amount(control_kb))
-    table.publish()
+    table.print()
 
 
 if __name__ == "__main__":

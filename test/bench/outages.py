@@ -5,7 +5,7 @@ Each city starts ten puts a second at its own node, whatever became of the earli
 time between two acknowledgments, in the worst city whose node is up. Each run gets its own cluster, and a cell shows
 the median of its runs, with their range. In one row, each city waits for its last put, and Singapore renews leases.
 
-A slow cell is only marked, because a busy machine slows everything. The run fails if a history of Phalanx is not
+A slow cell is only reported, because a busy machine slows everything. The run fails if a history of Phalanx is not
 linearizable, if a harmless fault causes an election, if a graceful restart fails a put, or if a lease ends."""
 
 import argparse
@@ -280,7 +280,9 @@ def cell(row: Row, column: Column, runs: list[Result | None]) -> str:
         text += (f"; elections: {span([str(count) for count in sorted(it.elections for it in results)])}"
                  f"; failed puts: {span([str(count) for count in sorted(it.failed_puts for it in results)])}")
     target_s = row.rule_target_s if column.has_rule else row.target_s
-    return f"{text} (misses {target_s})" if column.is_judged and target_s and median_s > target_s else text
+    if column.is_judged and target_s and median_s > target_s:
+        print(f"outages: {row.title}, {column.title}: {median_s:.2f} s misses the goal of {target_s} s")
+    return text
 
 
 def main() -> None:

@@ -75,4 +75,4 @@ def measure(programs, results, rounds, seconds, keys):
             results.add("pipeline", op=op, unary=unary, pipelined=pipelined)
             table.add(op, *(amount(median(line[figure] for line in lines))
                             for figure in ("ops_per_second", "server_cpu_us_per_op") for lines in (unary, pipelined)))
-    table.publish()
+    table.print()

@@ -38,7 +38,6 @@
 #   access       one node: instructions of a get, a put and a watch event with and without a login, relative to
 #                BENCH_BEFORE or the previous release; `phalanx access` with 1,000 users at a distance. Needs valgrind
 #   cities       latency from five emulated cities, with gets beside etcd's; needs root
-#   kubernetes-table   one run of the main phases of the part kubernetes. Only when asked for
 #   consensus    the engine alone
 #   throughput   one node: operations a second, latency
 #   footprint    one node: memory, bytes written, starts; includes du and folders

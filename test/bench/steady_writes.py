@@ -57,4 +57,4 @@ def measure(programs, results, rates):
         results.add("steady-writes", rate=rate, phalanx_kb=ours, etcd_kb=others)
         compared = [amount(others[0]), f"{ours / others[0]:.2f}"] if others else ["", ""]
         table.add(f"{rate:,}", amount(ours), *compared)
-    table.publish()
+    table.print()

@@ -2,7 +2,7 @@
 """Loss, large values and a lost leader in five emulated regions, beside etcd. Needs root.
 
 Each part of each column gets its own cluster and its own process, because a process can enter only one
-emulated network. The table replaces that of the file BENCH_PAGE, if that is set."""
+emulated network."""
 
 import argparse
 import math
@@ -192,7 +192,7 @@ def main() -> None:
     for part in given.parts:
         for cells in zip(*(results[part, column] for column in given.columns), strict=True):
             table.add(cells[0][0], *(value for _, value in cells))
-    table.publish()
+    table.print()
 
 
 if __name__ == "__main__":

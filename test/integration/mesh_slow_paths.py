@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the slow paths of the five-region mesh, for docs/internals/benchmarks.md. Needs root."""
+"""Measures the slow paths of the five-region mesh. Needs root."""
 
 import concurrent.futures
 import random
