@@ -238,6 +238,7 @@ def a_writer_sees_the_hosts_and_silence_is_no_yes(story):
     revision = save(tab, "svc/quiet", "0", "1")
     tab.see_revision(revision)
     expect(tab.text("#outcome-hosts") == "" and not tab.is_shown("#mirrors, #outcome[data-hosts]"))
+    expect("result=refused" not in node.log(), "a save leaves a refusal in the audit log:", node.log())
     tab.expect_quiet()
 
 

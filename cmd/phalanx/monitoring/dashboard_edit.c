@@ -26,7 +26,7 @@ struct edit {
     struct http_exchange *exchange;
     struct bytes key;
     int64_t revision;
-    int64_t follows; /* 0 or 1 */
+    int64_t readable_len; /* the parameter follow; 0: there is none */
 };
 
 /* ---- Responses ------------------------------------------------------------------------------- */
@@ -94,9 +94,10 @@ static void respond_with_failure(const struct edit *edit, enum cli_exit end) {
 
 static enum cli_exit begin_rollout(const struct edit *edit, struct bytes name, bool is_key) {
     struct cli_dashboard_editor *editor = edit->editor;
-    if (edit->follows == 0)
+    if (edit->readable_len == 0)
         return CLI_EXIT_OK;
-    return cli_rollouts_begin(&editor->rollouts, editor->caller, COMMAND, name, is_key);
+    return cli_rollouts_begin(&editor->rollouts, editor->caller, COMMAND, name, is_key,
+                              (size_t)edit->readable_len);
 }
 
 static void swap(const struct edit *edit, const struct cli_write *write) {
@@ -256,8 +257,8 @@ void cli_dashboard_editor_serve(struct cli_dashboard_editor *editor, struct http
         http_respond_text(exchange, 400, "a write needs a key of 1 to 480 bytes, and a revision\n");
         return;
     }
-    if (!http_number(exchange, "follow", 10, &edit.follows)) {
-        http_respond_text(exchange, 400, "follow must be 0 or 1\n");
+    if (!http_number(exchange, "follow", 10, &edit.readable_len)) {
+        http_respond_text(exchange, 400, "follow must be a number\n");
         return;
     }
     if (!http_parameter(exchange, "message", text, sizeof text, &message)) {

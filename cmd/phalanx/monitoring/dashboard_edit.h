@@ -15,8 +15,9 @@
  * preview writes nothing. Its body has the changes with whole values, and their digest D. The
  * rollback has a conflict unless it finds the same changes. Both list the keys that will differ.
  *
- * Each write may have the parameter message, which is what -m gives. With follow=1, it reads the
- * hosts' reports first, as -wait does. The page then asks how far it has come:
+ * Each write may have the parameter message, which is what -m gives. With follow=N, it reads the
+ * hosts' reports first, as -wait does. N is the length of the widest prefix of those that the user
+ * may read, so that no read is denied. The page then asks how far the write has come:
  *
  *     POST /edit/hosts?key=K&revision=R   R is the write's revision; see dashboard_rollouts.h
  *

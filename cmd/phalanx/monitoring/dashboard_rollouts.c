@@ -2,12 +2,12 @@
 
 #include "base/json.h"
 
-static const struct cli_flags waiting = {.given = CLI_FLAG_BIT(CLI_FLAG_WAIT)};
-
 enum cli_exit cli_rollouts_begin(struct cli_rollouts *rollouts, struct cli_caller *caller,
-                                 const char *command, struct bytes name, bool is_key) {
-    enum cli_exit end = rollout_writes_begin(&rollouts->ring[rollouts->next], caller, command,
-                                             &waiting, name, is_key ? ROLLOUT_KEY : ROLLOUT_NAME);
+                                 const char *command, struct bytes name, bool is_key,
+                                 size_t readable_len) {
+    enum cli_exit end =
+        rollout_writes_follow(&rollouts->ring[rollouts->next], caller, command, name,
+                              is_key ? ROLLOUT_KEY : ROLLOUT_NAME, readable_len);
     rollouts->has_begun = end == CLI_EXIT_OK;
     return cli_exit_is_outage(end) ? CLI_EXIT_UNAVAILABLE : CLI_EXIT_OK;
 }

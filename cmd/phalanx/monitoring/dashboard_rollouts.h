@@ -19,7 +19,8 @@ struct cli_rollouts {
 /* Call it just before a write of a key, or of keys in a folder. It fails only in an outage, as
  * cli_caller_etcd(). After any other failure, such as a denial, the write is not followed. */
 enum cli_exit cli_rollouts_begin(struct cli_rollouts *rollouts, struct cli_caller *caller,
-                                 const char *command, struct bytes name, bool is_key);
+                                 const char *command, struct bytes name, bool is_key,
+                                 size_t readable_len);
 
 /* Call it after each write, with no keys if nothing is known to be written. */
 void cli_rollouts_end(struct cli_rollouts *rollouts, const struct cli_write *writes, size_t count,

@@ -39,11 +39,8 @@ static bool has_begun(const struct rollout_writes *w) {
     return w->rollout.caller != nullptr;
 }
 
-enum cli_exit rollout_writes_begin(struct rollout_writes *w, struct cli_caller *caller,
-                                   const char *command, const struct cli_flags *flags,
-                                   struct bytes argument, enum rollout_extent extent) {
-    if (!rollout_is_wanted(flags))
-        return CLI_EXIT_OK;
+static void reset(struct rollout_writes *w, const char *command, const struct cli_flags *flags,
+                  enum rollout_extent extent) {
     rollout_writes_close(w);
     *w = (struct rollout_writes){.rollout = {.command = command,
                                              .flags = flags,
@@ -53,16 +50,37 @@ enum cli_exit rollout_writes_begin(struct rollout_writes *w, struct cli_caller *
                                              .context = w},
                                  .keys.command = command,
                                  .extent = extent};
+}
+
+static enum cli_exit begin(struct rollout_writes *w, struct cli_caller *caller,
+                           struct bytes argument) {
     struct cli_place *place = &w->rollout.change.place;
-    bool is_prefix = extent == ROLLOUT_PREFIX || extent == ROLLOUT_DELETED_PREFIX;
-    enum cli_exit end = cli_place_of_name(place, command, argument, is_prefix);
-    place->is_key |= extent == ROLLOUT_KEY;
-    if (flags->wait_ms > 0) /* the command keeps running */
-        cli_caller_set_use(caller, RPC_USE_TRANSFERS);
+    bool is_prefix = w->extent == ROLLOUT_PREFIX || w->extent == ROLLOUT_DELETED_PREFIX;
+    enum cli_exit end = cli_place_of_name(place, w->rollout.command, argument, is_prefix);
+    place->is_key |= w->extent == ROLLOUT_KEY;
     if (end == CLI_EXIT_OK)
         end = rollout_begin(&w->rollout, caller);
     w->rollout.change.cluster_id = w->all.cluster_id;
     return end;
+}
+
+enum cli_exit rollout_writes_begin(struct rollout_writes *w, struct cli_caller *caller,
+                                   const char *command, const struct cli_flags *flags,
+                                   struct bytes argument, enum rollout_extent extent) {
+    if (!rollout_is_wanted(flags))
+        return CLI_EXIT_OK;
+    reset(w, command, flags, extent);
+    cli_caller_set_use(caller, RPC_USE_TRANSFERS);
+    return begin(w, caller, argument);
+}
+
+enum cli_exit rollout_writes_follow(struct rollout_writes *w, struct cli_caller *caller,
+                                    const char *command, struct bytes argument,
+                                    enum rollout_extent extent, size_t readable_len) {
+    static const struct cli_flags no_flags = {};
+    reset(w, command, &no_flags, extent);
+    w->rollout.readable_len = readable_len;
+    return begin(w, caller, argument);
 }
 
 void rollout_writes_add(struct rollout_writes *w, struct bytes key, const struct bytes *value) {
