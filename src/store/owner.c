@@ -12,7 +12,8 @@
 /* What a node writes. The directory may hold other files, which stay as they are. */
 #define NODE_FILES \
     "@(lock|log|state?(.+([0-9]))|restore|complete|defragment|aside-+([0-9])?(.part)|" \
-    "startup?(.tmp)|protection.*|history|restarts|backup-origin|data.mdb|commit|*.seg|*.journal)"
+    "startup?(.tmp)|protection.*|history|restarts|access?(.new)|backup-origin|data.mdb|commit|" \
+    "*.seg|*.journal)"
 #define DEPTH_MAX 2 /* restore/log/data.mdb */
 
 /* A service may also write to a directory through its group or an ACL. */

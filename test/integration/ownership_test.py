@@ -192,7 +192,8 @@ def a_killed_recovery_leaves_nothing_of_root(story):
 def a_recovery_returns_only_the_files_of_the_node(story):
     data, outside = stopped_service(story), story.directory / "outside"
     subprocess.run(["chown", "-R", "0:0", data / "log", data / "state", data / "lock"], check=True)
-    (data / "notes").touch()
+    for name in "access", "access.new", "notes":
+        (data / name).touch()
     outside.touch()
     os.link(outside, data / "other.journal")
     succeed(story, "recover", data, "-data-dir", data)
