@@ -29,7 +29,7 @@ COMMANDS = ("put", "get", "delete", "scan", "watch", "history", "txn", "lock", "
             "snapshot restore", "recover", "login", "auth enable", "auth disable", "auth status", "user add",
             "user password", "user delete", "user grant", "user revoke", "user list", "user show",
             "role add", "role delete", "role grant", "role revoke", "role list", "role show", "version",
-            "completion", "help", "log", "env", "invite", "hide", "unhide", "whoami", "context save")
+            "completion", "help", "log", "env", "invite", "hide", "unhide", "whoami", "access", "context save")
 
 
 def dead_address():
