@@ -15,9 +15,10 @@ from support import expect, keyed, main, test
 from support.client import CallFailed
 from support.crowd import ROOT_LOGIN, add_users
 from support.metered_link import MeteredLink
+from support.pages import FENCE
 from support.proto import cluster, etcd_auth, etcd_kv
 from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, UNAVAILABLE, USAGE, Shell
-from support.story import SERVER, NotApplicable, wait_until
+from support.story import CLI, ROOT, SERVER, NotApplicable, wait_until
 from support.team import Team
 from support.users import web_token
 from support.watch import EtcdWatch
@@ -122,16 +123,21 @@ def it_lists_who_may_read_and_who_did_also_after_the_user_is_deleted(story):
 
 @test
 def the_recipe_for_a_colleague_who_leaves_works(story):
+    section = (ROOT / "docs/secure.md").read_text().split("\n## If a colleague leaves\n")[1]
+    key, written = "shop/prod/secrets/DB_PASSWORD", "shop/prod/secrets/API_TOKEN"
     team = Team(story)
-    team.root.ok("put", "shop/prod/PASSWORD", "tulip42")
-    ann, bob = (team.invite(name, "-read", "shop") for name in ("ann", "bob"))
-    bob.ok("get", "shop/prod/PASSWORD")
-    team.root.ok("user", "delete", "bob")
-    status, out, _ = team.root("access", "-by", "bob")
-    expect(status == OK and out.split(b"\t")[:3] == [b"bob", b"has read", b"shop/prod/PASSWORD"], out)
-    team.root.ok("put", "shop/prod/PASSWORD", "-", stdin=b"rose7")
-    team.root.ok("hide", "shop/prod/PASSWORD")
-    expect(b"tulip42" not in ann.ok("log", "shop", "-diff") and ann.ok("get", "shop/prod/PASSWORD") == b"rose7")
+    team.root.ok("put", key, "tulip42")
+    ann, bob = team.invite("ann", "-read", "shop"), team.invite("bob", "-write", "shop")
+    bob.ok("get", key)
+    bob.ok("put", written, "iris9")
+    (story.directory / "new-password").write_text("rose7")
+    environment = {"PATH": f"{os.path.dirname(CLI)}:{os.environ['PATH']}", **team.root.variables}
+    done = subprocess.run(["bash", "-ec", FENCE.findall(section)[0][2]], cwd=story.directory, env=environment,
+                          capture_output=True, text=True, check=False)
+    expect(done.returncode == OK and f"bob\thas read\t{key}\t" in done.stdout, done)
+    expect(written in done.stdout, "a writer knows its value too", done)
+    expect(bob("get", key)[0] != OK)
+    expect(b"tulip42" not in ann.ok("log", "shop", "-diff") and ann.ok("get", key) == b"rose7")
 
 
 @test
@@ -363,6 +369,7 @@ def a_member_of_the_previous_release_is_missing_and_its_run_moves_the_time(story
     team.nodes.roll([node])
     expect(reads(access(team, "-timeout", "60s"), "ann") == [("shop/pw", "")])
     expect(record_of(team, node).complete_since_ms >= before_ms)
+    expect(b"version 3.1 logged none" in team.root("access", "-timeout", "60s")[2])
 
 
 if __name__ == "__main__":
