@@ -239,6 +239,28 @@ def a_program_that_ends_after_its_yes_fails_the_wait(story):
 
 
 @test
+def a_named_program_is_awaited_through_a_restart_of_its_unit(story):
+    sh = Shell(story.server().start().address)
+    reports = Reports(sh, "shop/", group="1")
+
+    def lose_web_1(value, names, verdict_of_web_2):
+        for name in "web-1", "web-2":
+            reports.set(name, "pending")
+        put = Background(story, sh.address, "put", "shop/A", value, *WAIT, "-hosts", names).wait_for("revision")
+        reports.set("web-2", verdict_of_web_2)
+        put.wait_for(f"web-2: {verdict_of_web_2}")
+        reports.delete("web-1")
+        return put.wait_for("web-1: vanished")
+
+    put = lose_web_1("1", "web-1,web-2", "loaded")
+    reports.set("web-1", "loaded")
+    expect(put.wait(60) == OK and "2 of 2 hosts loaded" in put.output(), put.output())
+    for words in ("2", "web-2", "loaded"), ("3", "web-1,web-2", "rejected"):
+        put = lose_web_1(*words)
+        expect(put.wait(60) == ERROR, put.output())
+
+
+@test
 def only_a_host_that_has_said_no_has_rejected_a_change(story):
     sh = Shell(story.server().start().address)
     reports = Reports(sh, "shop/", group="1")

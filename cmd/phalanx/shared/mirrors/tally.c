@@ -76,6 +76,17 @@ static size_t count_missing(const struct mirror_hosts *all, const struct cli_fla
     return count;
 }
 
+/* A program may end for older values, just as their correction arrives. Its unit then restarts it,
+ * and a host that is missing at the start would be awaited too. */
+static bool may_return(const struct mirror_host *host, const char *names) {
+    if (host->verdict != MIRROR_VANISHED || !mirror_host_has_program(host))
+        return false;
+    while (names != nullptr)
+        if (bytes_equal(cli_take_host_name(&names), host->name))
+            return true;
+    return false;
+}
+
 struct mirror_tally mirror_tally(const struct mirror_hosts *all, const struct cli_flags *flags) {
     struct mirror_tally tally = {0};
     struct entry *entries = calloc(all->count + 1, sizeof *entries);
@@ -90,6 +101,8 @@ struct mirror_tally mirror_tally(const struct mirror_hosts *all, const struct cl
     for (size_t i = 0; i < count; i++) {
         tally.has_undecided_mirror |=
             entries[i].outcome == PENDING || entries[i].outcome == UNKNOWN;
+        tally.has_final_failure |=
+            entries[i].outcome == FAILED && !may_return(entries[i].host, flags->host_names);
         if (i == 0 || !bytes_equal(entries[i - 1].host->name, entries[i].host->name))
             add_host(&tally, entries[i].outcome);
     }

@@ -108,7 +108,8 @@ enum mirror_state rollout_verdict(const struct rollout_change *change,
 
 enum rollout_outcome rollout_outcome(const struct mirror_tally *tally) {
     if (tally->failed > 0)
-        return tally->has_undecided_mirror ? ROLLOUT_FAILING : ROLLOUT_FAILED;
+        return tally->has_final_failure && !tally->has_undecided_mirror ? ROLLOUT_FAILED
+                                                                        : ROLLOUT_FAILING;
     return tally->has_undecided_mirror || tally->missing > 0 ? ROLLOUT_OPEN : ROLLOUT_LOADED;
 }
 

@@ -53,7 +53,7 @@ enum mirror_state rollout_verdict(const struct rollout_change *change,
 
 enum rollout_outcome {
     ROLLOUT_OPEN,    /* a host has no verdict yet, or is missing */
-    ROLLOUT_FAILING, /* a host has failed, and another has no verdict yet */
+    ROLLOUT_FAILING, /* a host has failed, but it may return, or another has no verdict yet */
     ROLLOUT_FAILED,
     ROLLOUT_LOADED,
 };
