@@ -197,7 +197,7 @@ def write(store: Store, etcd: Store | None) -> Iterator[tuple[str, Cost]]:
 
 def hide(store: Store) -> Iterator[tuple[str, Cost]]:
     """This enables authentication, so it comes last."""
-    for words in ("user add root:root", "user grant-role root root", "auth enable", "put app/setting_0 replaced"):
+    for words in ("put app/setting_0 replaced", "user add root:root", "user grant-role root root", "auth enable"):
         store.run(*words.split())
     yield "`hide app`", store.phalanx("hide", "app", "-user", "root:root")
     yield "`hide` of the deleted `copy/`", store.phalanx("hide", "copy", "-user", "root:root")
