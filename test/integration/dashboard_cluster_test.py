@@ -275,6 +275,8 @@ def every_failover_and_no_handover_is_an_incident(story):
     browser.press("Enter", "Enter", 13)
     wait_for_text(browser, "#past-when", "UTC")
     browser.wait(f"{FOCUS_IN_SIGHT}.includes({text!r})", "the focus on the timeline, in sight")
+    browser.evaluate("document.getElementById('past-when').after('a long note '.repeat(10))")
+    browser.wait(f"{FOCUS_IN_SIGHT}.includes({text!r})", "the focus in sight below a banner that has grown")
     expect(browser.complaints == [], browser.complaints)
 
 

@@ -6,16 +6,25 @@ const isShown = (node) => node.isConnected && node.checkVisibility() && !node.ma
 
 /**
  * Gives the focus to the panel of that section, and scrolls it to below the banner, which is taller on a phone.
+ * The data of a past moment arrives later and changes the heights, so the panel stays there until the user's next input.
  * @param {string} id
  */
 export function focusSection(id) {
   const panel = document.getElementById(id)?.closest('.panel');
   if (!panel) return;
   const banner = document.getElementById('past');
-  panel.style.scrollMarginTop = `calc(${getComputedStyle(banner).top} + ${banner.offsetHeight}px + 1ch)`;
+  const reveal = () => {
+    panel.style.scrollMarginTop = `calc(${getComputedStyle(banner).top} + ${banner.offsetHeight}px + 1ch)`;
+    panel.scrollIntoView();
+  };
   panel.tabIndex = -1;
   panel.focus({ preventScroll: true });
-  panel.scrollIntoView();
+  reveal();
+  const observer = new ResizeObserver(() => document.activeElement === panel && reveal());
+  for (const node of [banner, document.body]) observer.observe(node);
+  for (const type of ['keydown', 'pointerdown', 'wheel']) {
+    document.addEventListener(type, () => observer.disconnect(), { capture: true, once: true, passive: true });
+  }
 }
 
 /**
