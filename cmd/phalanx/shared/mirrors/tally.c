@@ -79,12 +79,8 @@ static size_t count_missing(const struct mirror_hosts *all, const struct cli_fla
 /* A program may end for older values, just as their correction arrives. Its unit then restarts it,
  * and a host that is missing at the start would be awaited too. */
 static bool may_return(const struct mirror_host *host, const char *names) {
-    if (host->verdict != MIRROR_VANISHED || !mirror_host_has_program(host))
-        return false;
-    while (names != nullptr)
-        if (bytes_equal(cli_take_host_name(&names), host->name))
-            return true;
-    return false;
+    return host->verdict == MIRROR_VANISHED && mirror_host_has_program(host) &&
+           cli_lists_host(names, host->name);
 }
 
 struct mirror_tally mirror_tally(const struct mirror_hosts *all, const struct cli_flags *flags) {
