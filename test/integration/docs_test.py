@@ -8,7 +8,7 @@ import urllib.request
 
 from support import expect, main, test
 from support.backup import Clock
-from support.pages import INDEX, PAGES, PYTHON, Session, has_commands
+from support.pages import INDEX, PAGES, PYTHON, Session, has_commands, matches
 from support.readme import Shop, example
 from support.story import CLI, ROOT, SERVER
 
@@ -78,11 +78,14 @@ def the_readmes_rollback_keeps_a_new_password(story):
 @test
 def the_readmes_promotion_stops_at_one_host_and_copies_no_password(story):
     shop = Shop(story)
-    (run, _), promotion = Shop.steps("rollout")
+    (run, _), (promotion, verdicts) = Shop.steps("rollout")
     for host in "web-1", "web-2":
         shop.start_host(host, run)
     shop.session.run_block("phalanx put shop/staging/settings/TIMEOUT typo\n")
-    shop.run(promotion)
+    status, output = shop.session.command(promotion)
+    expect(status == 1, status, output)
+    for verdict in verdicts.splitlines():  # -wait prints them as they arrive, and either host may report first
+        expect(matches(f"...\n{verdict}\n...", output), verdict, output)
     shop.session.run_step("phalanx get shop/prod/secrets/DB_PASSWORD\n", "of-production\n")
 
 
