@@ -95,7 +95,8 @@ struct history {
     size_t crash_count;         /* in that time */
     char crashed[FOLDERS_MAX];  /* the values at the last crash */
     bool has_just_crashed;
-    bool is_reverting; /* after the second crash */
+    bool is_restarting; /* after the first crash */
+    bool is_reverting;  /* after the second */
 };
 
 struct host {
