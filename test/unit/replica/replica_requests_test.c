@@ -1,4 +1,5 @@
 /* Requests in a cluster of three: passed on, waiting, answered, refused. */
+#include "node/hiding.h"
 #include "replica/internal.h"
 #include "support/operations.h"
 #include "support/pin_reader.h"
@@ -129,6 +130,33 @@ static void what_a_lost_leader_may_have_taken_is_never_called_not_applied(void *
     assert_true(put->is_answered);
     assert_int_equal(put->response.status, STATUS_UNAVAILABLE);
     assert_false(put->response.is_not_applied);
+    world_free(w);
+}
+
+/* A leader refuses a hiding without authentication, before it proposes it. */
+static const struct world_client *ask_for_hiding(struct world *w, bool is_in_doubt) {
+    const struct hiding hiding = {.path = bytes_of_text("k"), .revision = 1};
+    uint8_t name[HIDING_NAME_BYTES], value[HIDING_VALUE_BYTES_MAX];
+    struct wire_writer names = wire_writer_of(name, sizeof name);
+    struct wire_writer values = wire_writer_of(value, sizeof value);
+    hiding_put_name(&names, &hiding);
+    hiding_put_value(&values, &hiding);
+    const struct kv_request request = {.operation = KV_SETTING,
+                                       .key = bytes_of(name, names.len),
+                                       .value = bytes_of(value, values.len)};
+    struct world_client *client = world_ask(w, &request, REQUEST_WAIT_MS_MAX);
+    client->replica.is_in_doubt = is_in_doubt;
+    world_run(w);
+    assert_true(client->is_answered);
+    assert_int_equal(client->response.status, STATUS_PRECONDITION);
+    return client;
+}
+
+static void the_next_leaders_refusal_keeps_that_doubt(void **state) {
+    (void)state;
+    struct world *w = given_a_leader();
+    assert_true(ask_for_hiding(w, false)->response.is_not_applied);
+    assert_false(ask_for_hiding(w, true)->response.is_not_applied);
     world_free(w);
 }
 
@@ -654,6 +682,7 @@ int main(void) {
         cmocka_unit_test(what_another_node_passed_on_waits_for_a_leader_too),
         cmocka_unit_test(what_came_back_goes_out_again_after_a_while),
         cmocka_unit_test(what_a_lost_leader_may_have_taken_is_never_called_not_applied),
+        cmocka_unit_test(the_next_leaders_refusal_keeps_that_doubt),
         cmocka_unit_test(what_came_back_keeps_its_deadline),
         cmocka_unit_test(goes_to_whoever_leads_by_then),
         cmocka_unit_test(what_came_back_costs_nothing_while_nobody_leads),
