@@ -15,9 +15,8 @@ void mirror_view_take_reports(void *context, const struct kv_response *response)
     CHECK(items != NULL);
     for (size_t i = 0; i < response->item_count; i++) {
         items[i] = response->items[i];
-        items[i].key = arena_copy(&view->arena, items[i].key);
-        items[i].value = arena_copy(&view->arena, items[i].value);
-        CHECK(items[i].key.data != NULL && (items[i].value.data || items[i].value.len == 0));
+        items[i].key = arena_keep(&view->arena, items[i].key);
+        items[i].value = arena_keep(&view->arena, items[i].value);
     }
     view->reports = (struct kv_response){.cluster_id = response->cluster_id,
                                          .revision = response->revision,

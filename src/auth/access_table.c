@@ -249,20 +249,14 @@ void access_table_close(struct access_table *table) {
         remove_at(table, table->count - 1);
 }
 
-static struct bytes keep(struct arena *memory, struct bytes bytes) {
-    const struct bytes copy = arena_copy(memory, bytes);
-    CHECK(copy.data != nullptr || bytes.len == 0);
-    return copy;
-}
-
 struct access_record access_table_copy(const struct access_table *table, struct arena *memory) {
     struct access_row *rows = arena_take_zeroed(memory, table->count + 1, sizeof *rows);
     CHECK(rows != nullptr);
     for (size_t i = 0; i < table->count; i++) {
         rows[i] = *row_at(table, i);
-        rows[i].user = keep(memory, rows[i].user);
-        rows[i].key = keep(memory, rows[i].key);
-        rows[i].address = keep(memory, rows[i].address);
+        rows[i].user = arena_keep(memory, rows[i].user);
+        rows[i].key = arena_keep(memory, rows[i].key);
+        rows[i].address = arena_keep(memory, rows[i].address);
     }
     return (
         struct access_record){.coverage = table->coverage, .rows = rows, .row_count = table->count};

@@ -59,8 +59,7 @@ static enum status take_state(struct backup_decisions *d, struct kv_machine *m) 
     enum status status = STATUS_OK;
     for (size_t i = 0; status == STATUS_OK && i < REVOCATION_LISTS; i++) {
         status = kv_machine_revocations(m, i, &list);
-        d->revocations[i] = arena_copy(&d->memory, list);
-        CHECK(d->revocations[i].data != nullptr || list.len == 0);
+        d->revocations[i] = arena_keep(&d->memory, list);
     }
     if (status == STATUS_OK)
         status = read_setting(m, PROTECTIONS_SETTING, &protections);

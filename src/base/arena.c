@@ -1,6 +1,7 @@
 #include "base/arena.h"
 
 #include "base/bounds.h"
+#include "base/check.h"
 
 #include <stdalign.h>
 #include <stdlib.h>
@@ -61,6 +62,12 @@ struct bytes arena_copy(struct arena *arena, struct bytes bytes) {
     if (!memory)
         return (struct bytes){0};
     return bytes_of(memcpy(memory, bytes.data, bytes.len), bytes.len);
+}
+
+struct bytes arena_keep(struct arena *arena, struct bytes bytes) {
+    const struct bytes copy = arena_copy(arena, bytes);
+    CHECK(copy.len == bytes.len);
+    return copy;
 }
 
 static void free_blocks(struct arena_block *block) {

@@ -26,6 +26,9 @@ void *arena_grow(struct arena *arena, const void *array, size_t size, size_t *ca
 /* A copy of `bytes`. data NULL: no memory, or `bytes` is empty. */
 struct bytes arena_copy(struct arena *arena, struct bytes bytes);
 
+/* The same, but it ends the process if there is no memory. */
+struct bytes arena_keep(struct arena *arena, struct bytes bytes);
+
 /* Give back all pieces. One block stays for later use. */
 void arena_clear(struct arena *arena);
 void arena_close(struct arena *arena);

@@ -23,12 +23,6 @@ static void *take_array(struct cli_directory *d, size_t count, size_t size) {
     return array;
 }
 
-static struct bytes keep(struct cli_directory *d, struct bytes bytes) {
-    const struct bytes copy = arena_copy(&d->memory, bytes);
-    CHECK(copy.data != nullptr || bytes.len == 0);
-    return copy;
-}
-
 /* ---- Responses ------------------------------------------------------------------------------- */
 
 static void take_roles(struct cli_directory *d, struct cli_user *user,
@@ -36,7 +30,7 @@ static void take_roles(struct cli_directory *d, struct cli_user *user,
     user->role_count = response->name_count;
     user->roles = take_array(d, user->role_count, sizeof *user->roles);
     for (size_t i = 0; i < user->role_count; i++)
-        user->roles[i] = keep(d, response->names[i]);
+        user->roles[i] = arena_keep(&d->memory, response->names[i]);
 }
 
 static void take_permissions(struct cli_directory *d, struct cli_role *role,
@@ -45,8 +39,9 @@ static void take_permissions(struct cli_directory *d, struct cli_role *role,
     role->permissions = take_array(d, count, sizeof *role->permissions);
     for (size_t i = 0; i < count; i++) {
         const struct kv_span *span = &permissions[i].span;
-        role->permissions[i] =
-            (struct kv_permission){permissions[i].kind, {keep(d, span->key), keep(d, span->end)}};
+        role->permissions[i] = (struct kv_permission){permissions[i].kind,
+                                                      {arena_keep(&d->memory, span->key),
+                                                       arena_keep(&d->memory, span->end)}};
     }
 }
 
@@ -124,7 +119,7 @@ static enum cli_exit list_users(struct cli_directory *d, struct cli_caller *call
     d->users = take_array(d, response.auth.name_count, sizeof *d->users);
     for (size_t i = 0; i < response.auth.name_count; i++)
         if (only == nullptr || bytes_equal(response.auth.names[i], bytes_of_text(only)))
-            d->users[d->user_count++].name = keep(d, response.auth.names[i]);
+            d->users[d->user_count++].name = arena_keep(&d->memory, response.auth.names[i]);
     return CLI_EXIT_OK;
 }
 

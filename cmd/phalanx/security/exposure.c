@@ -3,15 +3,9 @@
 #include "phalanx/shared/inspect.h"
 #include "phalanx/shared/mirrors/report.h"
 
-static struct bytes keep(struct cli_exposure *e, struct bytes bytes) {
-    const struct bytes copy = arena_copy(&e->memory, bytes);
-    CHECK(copy.data != nullptr || bytes.len == 0);
-    return copy;
-}
-
 static void name_key(struct cli_exposure *e, struct cli_current_keys *list, struct bytes key) {
     if (list->named_count < CLI_EXPOSURE_KEYS_MAX)
-        list->keys[list->named_count++] = keep(e, key);
+        list->keys[list->named_count++] = arena_keep(&e->memory, key);
 }
 
 /* Visits the changes, the newest first, until a visit returns false. */
@@ -73,13 +67,13 @@ static bool take_change(void *context, const struct kv_listed_change *change) {
         e->changed_revision = change->revision;
     bool is_that_key = search->is_one_key && bytes_equal(change->key, cli_place_path(e->place));
     if (is_that_key && !search->has_current)
-        search->current = keep(e, change->value);
+        search->current = arena_keep(&e->memory, change->value);
     search->has_current |= is_that_key;
     if (change->kind == KV_CHANGE_CREATE ||
         (is_that_key && bytes_equal(change->previous_value, search->current)))
         return true;
     e->replaced_revision = change->revision;
-    e->replaced_key = keep(e, change->key);
+    e->replaced_key = arena_keep(&e->memory, change->key);
     return false;
 }
 
@@ -124,7 +118,7 @@ static bool take_old_report(void *context, const struct kv_listed_change *change
         return true;
     folder.len = least(folder.len, strlen(MIRROR_REPORTS) + name.len + !key_name_is_folder(name));
     if (folder.len <= KEY_BYTES_MAX && (e->old_reports.len == 0 || folder.len < e->old_reports.len))
-        e->old_reports = keep(e, folder);
+        e->old_reports = arena_keep(&e->memory, folder);
     return true;
 }
 
@@ -137,7 +131,7 @@ static void take_current_report(struct cli_exposure *e, const struct kv_item *it
     name_key(e, &e->reports, item->key);
     if (item->mod_revision < e->replaced_revision && e->outdated_report.len == 0 &&
         has_prefix(e->replaced_key, mirrored_folder(folder)))
-        e->outdated_report = keep(e, item->key);
+        e->outdated_report = arena_keep(&e->memory, item->key);
 }
 
 static enum cli_exit read_reports(struct cli_exposure *e) {

@@ -27,9 +27,9 @@ struct cli_folder_item *cli_folder_add(struct cli_folder *folder, struct bytes n
     if (folder->count == folder->capacity)
         folder->items =
             arena_grow(&folder->arena, folder->items, sizeof *folder->items, &folder->capacity);
-    const struct bytes copy = arena_copy(&folder->arena, name);
-    CHECK(folder->items != NULL && (copy.data != NULL || name.len == 0));
-    folder->items[folder->count] = (struct cli_folder_item){.name = copy};
+    CHECK(folder->items != NULL);
+    folder->items[folder->count] =
+        (struct cli_folder_item){.name = arena_keep(&folder->arena, name)};
     return &folder->items[folder->count++];
 }
 

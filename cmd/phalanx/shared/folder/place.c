@@ -124,9 +124,8 @@ static void append_page(struct cli_survey *s, const struct kv_result *page) {
     for (size_t i = 0; i < page->item_count; i++) {
         struct kv_item *item = &items[count++];
         *item = page->items[i];
-        item->key = arena_copy(&s->arena, item->key);
-        item->value = arena_copy(&s->arena, item->value);
-        CHECK(item->key.data != nullptr && item->value.len == page->items[i].value.len);
+        item->key = arena_keep(&s->arena, item->key);
+        item->value = arena_keep(&s->arena, item->value);
     }
     s->page = (struct kv_result){.items = items, .item_count = count, .has_more = page->has_more};
     s->has_page = true;

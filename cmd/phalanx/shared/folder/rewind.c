@@ -17,9 +17,9 @@ struct items {
 static void add(struct items *items, struct kv_item item, struct arena *arena) {
     if (items->count == items->capacity)
         items->all = arena_grow(arena, items->all, sizeof item, &items->capacity);
-    item.key = arena_copy(arena, item.key);
-    item.value = arena_copy(arena, item.value);
-    CHECK(items->all != nullptr && item.key.data != nullptr);
+    item.key = arena_keep(arena, item.key);
+    item.value = arena_keep(arena, item.value);
+    CHECK(items->all != nullptr);
     items->all[items->count++] = item;
 }
 

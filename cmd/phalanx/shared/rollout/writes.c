@@ -91,8 +91,7 @@ void rollout_writes_add(struct rollout_writes *w, struct bytes key, const struct
     if (value == nullptr) {
         item->omission = "it was deleted";
     } else if (value->len > 0) {
-        item->value = arena_copy(&w->keys.arena, *value);
-        CHECK(item->value.data != nullptr);
+        item->value = arena_keep(&w->keys.arena, *value);
     }
 }
 
