@@ -24,6 +24,8 @@ install(FILES ${manual}/phalanx.bash RENAME phalanx
 install(FILES ${manual}/phalanx.fish DESTINATION share/fish/vendor_completions.d)
 install(FILES ${manual}/_phalanx DESTINATION share/zsh/site-functions)
 install(FILES deploy/helm/phalanx/alerts.yaml deploy/grafana.json DESTINATION share/phalanx)
+# Hosts need this example, and minimal systems leave out share/doc.
+install(PROGRAMS docs/examples/confirm-reload DESTINATION share/phalanx)
 install(DIRECTORY deploy/kubernetes deploy/helm DESTINATION share/phalanx)
 install(DIRECTORY proto/phalanx proto/etcd DESTINATION share/phalanx/proto FILES_MATCHING PATTERN *.proto)
 install(FILES README.md CHANGELOG.md SECURITY.md LICENSE deploy/phalanx.env third_party/ADVISORIES.md

@@ -9,7 +9,7 @@ from support.story import ROOT, require, wait_until
 from use_page import AS_ROOT, GUIDE, hosts_with_a_cluster
 
 CREATE_REPOSITORY = "git init -q repo; git -C repo config user.name ci; git -C repo config user.email ci@example.com"
-SCRIPT = "docs/examples/confirm-reload"
+SCRIPT = ROOT / "docs/examples/confirm-reload"
 TAKEN_PORT = 81
 TAKE_PORT = f"""systemd-run -u squatter socat TCP-LISTEN:{TAKEN_PORT},fork /dev/null
 until ss -Htln sport = {TAKEN_PORT} | grep -q .; do sleep 0.1; done"""
@@ -62,7 +62,7 @@ class Fleet:
         self.hosts, self.spares, self.first = hosts[:3], hosts[3:], hosts[0]
         for host in hosts:
             host.run(f"{FINISH_BOOT}; {distribution}")
-            host.run(f"install -D -m 644 /dev/stdin /usr/share/doc/phalanx/{SCRIPT}", (ROOT / SCRIPT).read_text())
+            host.run("install -D /dev/stdin /usr/share/phalanx/confirm-reload", SCRIPT.read_text())
         self.first.run(CREATE_REPOSITORY)
         users = next(text for _, _, text in GUIDE if "phalanx invite ci" in text)
         self.first.run(AS_ROOT + users + self.printed("Roll out to nginx or HAProxy"))

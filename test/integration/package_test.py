@@ -19,7 +19,7 @@ INSTALLED = ("bin/phalanx", "bin/phalanx-server", "bin/phalanx-etcd", "share/man
              "share/fish/vendor_completions.d/phalanx.fish", "share/phalanx/proto/phalanx/v1/kv.proto",
              "share/phalanx/proto/etcd/lease.proto", "share/phalanx/proto/etcd/header.proto",
              "share/doc/phalanx/README.md", "share/doc/phalanx/LICENSE",
-             "share/doc/phalanx/docs/examples/confirm-reload", "share/doc/phalanx/docs/examples/jobs.js")
+             "share/phalanx/confirm-reload", "share/doc/phalanx/docs/examples/jobs.js")
 
 PAGES = ("phalanx.1", "phalanx-server.8", "phalanx-etcd.8")
 
