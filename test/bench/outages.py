@@ -135,8 +135,9 @@ ROWS = {
     # London does not count, because its clients' own connections are in TCP's backoff after the pause.
     "return": Row("the leader's machine returns during the vote; from its return", pause_until_vote, 1.5,
                   down=(LEADER,), counts_from_end=True),
-    "waiting": Row("Singapore's link is cut, and clients wait for each response", cut_singapore, 2.5, 2.5, waits=True),
-    "cut": Row("the link to Singapore is cut", cut_singapore, 2, 2),
+    "waiting": Row("the link from London to Singapore is cut, and clients wait for each response", cut_singapore,
+                   2.5, 2.5, waits=True),
+    "cut": Row("the link from London to Singapore is cut", cut_singapore, 2, 2),
     "one-way": Row("the link to Chicago is cut one way", lambda mesh: mesh.run("hole", LEADER, "ord"), 2, 2),
     "pinned-cut": Row("Singapore's is cut, with a pinned leader", cut_singapore, 2, is_pinned=True),
     "pinned-one-way": Row("Chicago's is cut one way, with a pinned leader",
