@@ -16,7 +16,7 @@ COPY --from=micromamba /bin/micromamba /usr/local/bin/
 WORKDIR /setup
 COPY scripts/toolchain.sh scripts/
 COPY third_party/pinned.sh third_party/tools-*.lock third_party/
-RUN scripts/toolchain.sh && micromamba clean --all --force-pkgs-dirs --yes
+RUN scripts/toolchain.sh && micromamba clean --all --yes
 WORKDIR /src
 
 # Where `make run` and `make test` run without a native build.
