@@ -17,6 +17,8 @@ WORKDIR /setup
 COPY scripts/toolchain.sh scripts/
 COPY third_party/pinned.sh third_party/tools-*.lock third_party/
 RUN scripts/toolchain.sh && micromamba clean --all --yes
+# The pinned Python would trust only its own list of CAs, and not those of the base image.
+ENV SSL_CERT_FILE=/etc/ssl/certs/ca-certificates.crt
 WORKDIR /src
 
 # Where `make run` and `make test` run without a native build.
