@@ -9,7 +9,17 @@
 #define POLL_MS 50
 #define WAIT_MS 3500 /* below the CLI's default timeout */
 
-/* A refusal is returned at once. An approval waits for fresh digests from the peers. */
+static void await_next_report(const struct debug_server_config *config, uint64_t until_ms,
+                              struct node_report *report) {
+    const uint64_t last_at_ms = report->unix_ms;
+    while (report->unix_ms == last_at_ms && clock_ms() < until_ms) {
+        poll(NULL, 0, POLL_MS);
+        config->read_report(config->context, report);
+    }
+}
+
+/* "Not now" is returned at once. A final refusal waits for the next report, because the last one
+ * may lack a new or renamed member. An approval waits for fresh digests from the peers. */
 static struct health_stop ask(const struct debug_server_config *config, const char *name) {
     struct node_status status;
     struct node_report report;
@@ -18,6 +28,10 @@ static struct health_stop ask(const struct debug_server_config *config, const ch
     config->read_report(config->context, &report);
     struct health_stop_request request = {.name = name, .age_ms_max = UINT64_MAX};
     struct health_stop stop = health_may_stop(&status, &report, &request);
+    if (stop.outcome == HEALTH_STOP_NEVER || stop.outcome == HEALTH_STOP_NO_SUCH_MEMBER) {
+        await_next_report(config, asked_at_ms + WAIT_MS, &report);
+        stop = health_may_stop(&status, &report, &request);
+    }
     if (stop.outcome != HEALTH_STOP_YES || !stop.needs_digests)
         return stop;
     request.applied_min = status.commit_index;

@@ -87,6 +87,19 @@ def five_voters_can_spare_two_but_not_three(story):
 
 
 @test
+def a_member_is_known_by_its_new_name_at_once(story):
+    first, second, renamed = Nodes(story, 3).start()
+    expect(renamed.terminate() == 0)
+    renamed.settings["NODE_ID"] = "renamed"
+    renamed.launch("--adopt")
+    for node in first, second:
+        node.wait_for_log("msg=members .*renamed", 60)
+        status, text = node.http("/ok-to-stop?node=renamed")
+        expect(status in (200, 503), status, text)
+    expect(first.http("/ok-to-stop?node=n2")[0] == 404, "the old name is still known")
+
+
+@test
 def a_full_member_restarts_before_those_that_have_space(story):
     cluster = story.cluster(3, STATE_FLUSH_MS=50)
     a, _, c = cluster
