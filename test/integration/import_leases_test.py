@@ -156,8 +156,9 @@ def follows_and_renews_through_etcds_proxy(story):
     expect(interrupt(importing, OK).endswith("2 keys and 1 leases\n"), importing.output())
 
 
-def keep_alive(story, client, leases):
-    """Renews them every two seconds, on one stream."""
+def keep_alive(story, client):
+    """Returns a list, whose leases it renews every two seconds on one stream."""
+    leases = []
     is_over = threading.Event()
 
     def requests():
@@ -170,14 +171,17 @@ def keep_alive(story, client, leases):
     thread = threading.Thread(target=lambda: sum(1 for _ in responses))
     thread.start()
     story.at_end(lambda: (is_over.set(), thread.join()))
+    return leases
 
 
 @test
 def a_thousand_short_leases_reach_a_distant_target(story):
     (source,), target = bootstrap(Member(story, "source")), story.server().start()
-    client, leases = source.client(), []
-    keep_alive(story, client, leases)
+    client = source.client()
+    # Python sends a stream's messages one by one, which a busy machine delays beyond the TTL.
+    streams = [keep_alive(story, client) for _ in range(10)]
     for number in range(1000):
+        leases = streams[number % len(streams)]
         leases.append(bulk.call(client, "LeaseGrant", TTL=10).ID)
         bulk.call(client, "Put", key=bulk.key(number), lease=leases[-1])
     links = Links()
