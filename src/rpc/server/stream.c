@@ -90,7 +90,7 @@ void rpc__stream_unlock_and_post(struct rpc__stream *stream) {
     bool is_due = is_to_post(stream);
     pthread_mutex_unlock(&stream->lock);
     if (is_due)
-        rpc__queue_post(stream->queue, &stream->job);
+        rpc__queue_return(stream->queue, &stream->job);
 }
 
 /* ---- The end ------------------------------------------------------------------------------- */
