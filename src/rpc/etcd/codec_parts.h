@@ -1,6 +1,7 @@
 /* What the files that read requests and write responses share. Private to them.
  *
  *   codec_request.c, codec_response.c   KV, Lease and Maintenance
+ *   range_wire.c                        the responses of Range, Put, DeleteRange and Txn
  *   codec_queue.c                       Lock and Election
  *   codec_auth.c                        Auth, which shares only the headers with the others */
 #ifndef PHALANX_RPC_ETCD_CODEC_PARTS_H
@@ -26,8 +27,7 @@ struct rpc__error rpc__etcd_take_txn(struct rpc__decoding *d, const struct kv_tx
 struct rpc__encoding {
     const struct rpc__etcd_member *member;
     const struct kv_response *response;
-    struct upb_Arena *arena; /* of the messages */
-    struct upb_Arena *bytes; /* of the result, which may live longer */
+    struct upb_Arena *arena; /* of the messages and the result */
     size_t size;
 };
 

@@ -132,7 +132,7 @@ bool rpc__etcd_decode_candidate(const struct rpc__method *method, struct bytes b
 
 /* ---- Answers --------------------------------------------------------------------------------- */
 
-#define SERIALIZE(message, e, from) message##_serialize((from), (e)->bytes, &(e)->size)
+#define SERIALIZE(message, e, from) message##_serialize((from), (e)->arena, &(e)->size)
 
 char *rpc__etcd_encode_lock(struct rpc__encoding *e) {
     v3lockpb_LockResponse *lock = v3lockpb_LockResponse_new(e->arena);

@@ -7,6 +7,8 @@
 #define BYTES(field) ((field) << 3 | 2)
 enum {
     HEADER = BYTES(1),
+    HEADER_CLUSTER = NUMBER(1),
+    HEADER_MEMBER = NUMBER(2),
     HEADER_REVISION = NUMBER(3),
     HEADER_TERM = NUMBER(4),
     ITEM_KEY = BYTES(1),
@@ -117,7 +119,8 @@ static void put_fields(struct wire_writer *w, const struct kv_result *result) {
     put_number(w, TXN_SUCCEEDED, result->is_success);
 }
 
-static void put_only_result(struct wire_writer *w, const struct kv_result *txn) {
+void rpc__etcd_put_only_result(struct wire_writer *w, const struct kv_result *txn) {
+    CHECK(txn->result_count == 1);
     put_fields(w, &txn->results[0]);
 }
 
@@ -129,13 +132,44 @@ static void put_results(struct wire_writer *w, const struct kv_result *txn) {
         put_tagged(w, tags[result->kind].op, len);
         put_tagged(w, HEADER, number_bytes(header_revision(result)));
         put_number(w, HEADER_REVISION, header_revision(result));
-        put_fields(w, result);
-        put_results(w, result);
+        rpc__etcd_put_result(w, result);
     }
 }
 
+void rpc__etcd_put_result(struct wire_writer *w, const struct kv_result *result) {
+    put_fields(w, result);
+    put_results(w, result);
+}
+
+static void put_header(struct wire_writer *w, const struct rpc__etcd_member *member,
+                       const struct kv_response *response) {
+    put_number(w, HEADER_CLUSTER, (int64_t)member->cluster_id);
+    put_number(w, HEADER_MEMBER, (int64_t)member->id);
+    put_number(w, HEADER_REVISION, response->revision);
+    put_number(w, HEADER_TERM, (int64_t)response->term);
+}
+
+grpc_slice rpc__etcd_result_encode(rpc__etcd_result_writer *put_result,
+                                   const struct rpc__etcd_member *member,
+                                   const struct kv_response *response) {
+    uint8_t memory[4 * (1 + WIRE_VARINT_BYTES_MAX)];
+    struct wire_writer header = wire_writer_of(memory, sizeof memory);
+    put_header(&header, member, response);
+    struct wire_writer w = wire_counter();
+    put_result(&w, &response->result);
+
+    grpc_slice slice = grpc_slice_malloc(2 + header.len + w.len);
+    w = wire_writer_of(GRPC_SLICE_START_PTR(slice), GRPC_SLICE_LENGTH(slice));
+    put_tagged(&w, HEADER, header.len);
+    wire_put(&w, memory, header.len);
+    put_result(&w, &response->result);
+    CHECK(!header.has_failed && !w.has_failed && w.len == w.capacity);
+    return slice;
+}
+
 const struct rpc__appender rpc__etcd_appender = {item_bytes, put_item, put_results, 0};
-const struct rpc__appender rpc__etcd_delete_appender = {item_bytes, put_item, put_only_result, 1};
+const struct rpc__appender rpc__etcd_delete_appender = {item_bytes, put_item,
+                                                        rpc__etcd_put_only_result, 1};
 
 static size_t name_bytes(const struct kv_item *item) {
     return field_bytes(item->key.len + number_bytes(item->lease));

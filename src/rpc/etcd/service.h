@@ -33,6 +33,8 @@ typedef bool rpc__etcd_auth_decoder(struct bytes body, struct upb_Arena *arena,
 /* The error text if a result means "no" to the client, otherwise NULL. */
 typedef const char *rpc__etcd_checker(const struct kv_result *result);
 typedef char *rpc__etcd_encoder(struct rpc__encoding *e);
+/* Writes the fields of a response that follow its header. */
+typedef void rpc__etcd_result_writer(struct wire_writer *w, const struct kv_result *result);
 
 /* Tells apart methods that share a handler and have no decoder of their own. */
 enum rpc__etcd_variant {
@@ -59,7 +61,8 @@ struct rpc__etcd_codec {
     enum kv_auth_change_kind change;
     enum kv_auth_read_kind read;
     rpc__etcd_checker *check;
-    rpc__etcd_encoder *encode;
+    rpc__etcd_encoder *encode; /* a method has this or the next */
+    rpc__etcd_result_writer *put_result;
     enum rpc__etcd_variant variant;
     bool has_text_errors; /* errors have the code UNKNOWN, as in etcd's Lock and Election */
 };
@@ -86,12 +89,14 @@ rpc__etcd_decoder rpc__etcd_decode_range, rpc__etcd_decode_put, rpc__etcd_decode
     rpc__etcd_decode_alarm, rpc__etcd_decode_hash, rpc__etcd_decode_unlock,
     rpc__etcd_decode_proclaim, rpc__etcd_decode_leader, rpc__etcd_decode_resign;
 
-rpc__etcd_encoder rpc__etcd_encode_range, rpc__etcd_encode_put, rpc__etcd_encode_delete,
-    rpc__etcd_encode_txn, rpc__etcd_encode_header, rpc__etcd_encode_grant,
-    rpc__etcd_encode_keep_alive, rpc__etcd_encode_time_to_live, rpc__etcd_encode_leases,
-    rpc__etcd_encode_alarms, rpc__etcd_encode_hash, rpc__etcd_encode_lock,
-    rpc__etcd_encode_campaign, rpc__etcd_encode_leader, rpc__etcd_encode_auth_status,
-    rpc__etcd_encode_permissions, rpc__etcd_encode_names;
+/* The second is for a transaction of one operation, and writes that operation's result. */
+rpc__etcd_result_writer rpc__etcd_put_result, rpc__etcd_put_only_result;
+
+rpc__etcd_encoder rpc__etcd_encode_header, rpc__etcd_encode_grant, rpc__etcd_encode_keep_alive,
+    rpc__etcd_encode_time_to_live, rpc__etcd_encode_leases, rpc__etcd_encode_alarms,
+    rpc__etcd_encode_hash, rpc__etcd_encode_lock, rpc__etcd_encode_campaign,
+    rpc__etcd_encode_leader, rpc__etcd_encode_auth_status, rpc__etcd_encode_permissions,
+    rpc__etcd_encode_names;
 
 rpc__etcd_auth_decoder rpc__etcd_decode_enable, rpc__etcd_decode_empty, rpc__etcd_decode_login,
     rpc__etcd_decode_user_add, rpc__etcd_decode_user_password, rpc__etcd_decode_user,
