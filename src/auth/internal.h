@@ -3,6 +3,7 @@
 #define PHALANX_AUTH_INTERNAL_H
 
 #include "auth/auth.h"
+#include "auth/verified.h"
 #include "os/worker.h"
 
 #include <pthread.h>
@@ -70,6 +71,7 @@ struct auth {
     pthread_mutex_t lock;
     struct kv_auth_status status; /* under the lock */
     struct auth__uses uses;
+    struct auth__verified verified;
     struct auth__jwt *jwt; /* NULL: web tokens are not taken */
     struct auth__hasher hasher;
 };

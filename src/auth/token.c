@@ -41,14 +41,15 @@ enum kind { KIND_LOGIN = 'l', KIND_CALLER = 'c' };
 struct content {
     uint8_t data[CONTENT_BYTES_MAX];
     size_t len;
+    bool is_signed; /* by a member of this cluster; set by decode() */
 };
 
 static uint64_t now_s(void) {
     return (uint64_t)time(NULL);
 }
 
-/* Each thread keeps a copy, and takes the lock only when the key has changed. */
-static void copy_key(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]) {
+/* Each thread keeps a copy, and takes the lock only when the key has changed. Returns its ID. */
+static uint64_t copy_key(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]) {
     static _Thread_local uint64_t known_id; /* a digest of the key; 0: none */
     static _Thread_local uint8_t known[KV_TOKEN_KEY_BYTES];
     if (known_id != atomic_load(&auth->key_id)) {
@@ -58,6 +59,7 @@ static void copy_key(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]) 
         CHECK(pthread_mutex_unlock(&auth->lock) == 0);
     }
     memcpy(key, known, KV_TOKEN_KEY_BYTES);
+    return known_id;
 }
 
 /* A restored or converted cluster has none until its first leader has chosen one. */
@@ -162,33 +164,39 @@ void auth_caller_sign(struct auth *auth, const struct kv_caller *caller,
 
 /* ---- Reading --------------------------------------------------------------------------------- */
 
-static bool is_signed(struct auth *auth, const struct content *content) {
-    uint8_t key[KV_TOKEN_KEY_BYTES];
-    copy_key(auth, key);
-    if (sodium_is_zero(key, sizeof key)) /* after a restore, until the leader has chosen one */
+static bool is_signed(const struct content *content, const uint8_t key[static KV_TOKEN_KEY_BYTES]) {
+    if (sodium_is_zero(key, KV_TOKEN_KEY_BYTES)) /* after a restore, until the leader chooses one */
         return false;
     return crypto_auth_hmacsha256_verify(content->data, content->data + SIGNATURE_BYTES,
                                          content->len - SIGNATURE_BYTES, key) == 0;
 }
 
-/* What is signed, behind its kind. False: the text is not of this kind. */
-static bool parse(struct bytes text, enum kind kind, struct content *content,
-                  struct wire_reader *ret_reader) {
+/* False: the text is no token. */
+static bool decode(struct auth *auth, struct bytes text, struct content *content) {
+    uint8_t key[KV_TOKEN_KEY_BYTES];
+    const uint64_t key_id = copy_key(auth, key);
+    content->len = auth__verified_find(&auth->verified, key_id, text, content->data);
+    content->is_signed = content->len > 0;
+    if (content->is_signed)
+        return true;
     if (sodium_base642bin(content->data, sizeof content->data, (const char *)text.data, text.len,
                           NULL, &content->len, NULL, BASE64) != 0 ||
         content->len <= SIGNATURE_BYTES)
         return false;
+    content->is_signed = is_signed(content, key);
+    if (content->is_signed)
+        auth__verified_keep(&auth->verified, key_id, text, bytes_of(content->data, content->len));
+    return true;
+}
+
+/* What is signed, behind its kind. False: the text is not of this kind. */
+static bool parse(struct auth *auth, struct bytes text, enum kind kind, struct content *content,
+                  struct wire_reader *ret_reader) {
+    if (!decode(auth, text, content))
+        return false;
     *ret_reader =
         wire_reader_of(bytes_of(content->data + SIGNATURE_BYTES, content->len - SIGNATURE_BYTES));
     return wire_get_u8(ret_reader) == kind;
-}
-
-/* The same if a member of this cluster has signed it. While authentication is not enabled there is
- * no key. */
-static bool open(struct auth *auth, struct bytes text, enum kind kind, struct content *content,
-                 struct wire_reader *ret_reader) {
-    return auth_is_enabled(auth) && parse(text, kind, content, ret_reader) &&
-           is_signed(auth, content);
 }
 
 static void take_user(struct wire_reader *r, struct auth_login *login) {
@@ -231,10 +239,10 @@ enum status auth_token_read(struct auth *auth, struct bytes token, struct auth_l
     ret_login->may_be_newer = false;
     if (auth->jwt != NULL && auth__jwt_is(token))
         return read_jwt(auth, token, &rotation, ret_login);
-    if (!parse(token, KIND_LOGIN, &content, &r))
+    if (!parse(auth, token, KIND_LOGIN, &content, &r))
         return is_enabled ? STATUS_INVALID : STATUS_OK;
     int64_t revision = (int64_t)wire_get_u64(&r);
-    bool is_ours = is_enabled && is_signed(auth, &content);
+    bool is_ours = is_enabled && content.is_signed;
     /* Enabling authentication and rotating the key leave the revision as it is. */
     ret_login->may_be_newer = is_ours ? revision > known_revision : revision >= known_revision;
     if (!is_enabled)
@@ -263,7 +271,8 @@ bool auth_bearer_read(struct bytes text, struct bytes *ret_token) {
 enum status auth_caller_read(struct auth *auth, struct bytes text, struct auth_login *ret_login) {
     struct content content;
     struct wire_reader r;
-    if (!open(auth, text, KIND_CALLER, &content, &r))
+    if (!auth_is_enabled(auth) || !parse(auth, text, KIND_CALLER, &content, &r) ||
+        !content.is_signed)
         return STATUS_INVALID;
     int64_t revision = (int64_t)wire_get_u64(&r);
     if (!is_fresh(wire_get_u64(&r), 0))
@@ -284,6 +293,7 @@ struct auth *auth_new(void) {
     struct auth *auth = calloc(1, sizeof *auth);
     CHECK(auth != NULL && sodium_init() >= 0);
     CHECK(pthread_mutex_init(&auth->lock, NULL) == 0);
+    CHECK(pthread_mutex_init(&auth->verified.lock, NULL) == 0);
     auth__uses_init(&auth->uses);
     note_key(auth, auth->status.token_key);
     auth__hasher_start(&auth->hasher);
@@ -301,6 +311,7 @@ void auth_free(struct auth *auth) {
     auth__hasher_stop(&auth->hasher);
     auth__jwt_free(auth->jwt);
     auth__uses_close(&auth->uses);
+    CHECK(pthread_mutex_destroy(&auth->verified.lock) == 0);
     CHECK(pthread_mutex_destroy(&auth->lock) == 0);
     free(auth);
 }

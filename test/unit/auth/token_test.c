@@ -73,6 +73,61 @@ static void a_token_with_one_other_letter_is_refused(void **state) {
     auth_free(auth);
 }
 
+/* The node remembers the tokens that it has verified. */
+static void a_verified_token_vouches_for_no_other(void **state) {
+    (void)state;
+    struct auth *auth = given_member(1);
+    struct auth_login login;
+    char token[AUTH_TOKEN_BYTES_MAX];
+    assert_true(auth_token_make(auth, bytes_of_text("anna"), 7, token));
+    for (size_t i = 0; i < strlen(token); i++) {
+        assert_int_equal(auth_token_read(auth, bytes_of_text(token), &login), STATUS_OK);
+        expect_user(&login, "anna", 7);
+        assert_int_equal(auth_token_read(auth, bytes_of(token, i), &login), STATUS_INVALID);
+        char letter = token[i];
+        token[i] = letter == 'A' ? 'B' : 'A';
+        for (int attempt = 0; attempt < 2; attempt++)
+            assert_int_equal(auth_token_read(auth, bytes_of_text(token), &login), STATUS_INVALID);
+        token[i] = letter;
+    }
+    assert_int_equal(auth_caller_read(auth, bytes_of_text(token), &login), STATUS_INVALID);
+    auth_free(auth);
+}
+
+static void a_verified_token_ends_with_its_key(void **state) {
+    (void)state;
+    struct auth *auth = given_member(1);
+    struct auth_login login;
+    char token[AUTH_TOKEN_BYTES_MAX];
+    assert_true(auth_token_make(auth, bytes_of_text("ann"), 7, token));
+    assert_int_equal(auth_token_read(auth, bytes_of_text(token), &login), STATUS_OK);
+    const struct kv_auth_status same = status_of(1), rotated = status_of(2);
+    auth_set(auth, &same);
+    assert_int_equal(auth_token_read(auth, bytes_of_text(token), &login), STATUS_OK);
+    auth_set(auth, &rotated);
+    assert_int_equal(auth_token_read(auth, bytes_of_text(token), &login), STATUS_INVALID);
+    auth_free(auth);
+}
+
+/* There are more tokens than slots, and names of every length. */
+static void each_of_many_tokens_keeps_its_user(void **state) {
+    (void)state;
+    enum { COUNT = 2 * AUTH__VERIFIED_SLOTS };
+    static char tokens[COUNT][AUTH_TOKEN_BYTES_MAX], names[COUNT][KEY_BYTES_MAX + 1];
+    struct auth *auth = given_member(1);
+    struct auth_login login;
+    for (size_t i = 0; i < COUNT; i++) {
+        memset(names[i], 'a' + (int)(i % 26), 1 + i % KEY_BYTES_MAX);
+        assert_true(auth_token_make(auth, bytes_of_text(names[i]), 7, tokens[i]));
+    }
+    for (size_t read = 0; read < 4 * (size_t)COUNT; read++) {
+        size_t i = read / 2 % COUNT;
+        assert_int_equal(auth_token_read(auth, bytes_of_text(tokens[i]), &login), STATUS_OK);
+        expect_user(&login, names[i], 7);
+    }
+    auth_free(auth);
+}
+
 static void what_is_no_token_is_refused(void **state) {
     (void)state;
     struct auth *auth = given_member(1);
@@ -285,6 +340,9 @@ int main(void) {
         cmocka_unit_test(every_member_knows_who_has_logged_in_at_one),
         cmocka_unit_test(a_token_of_another_cluster_is_refused),
         cmocka_unit_test(a_token_with_one_other_letter_is_refused),
+        cmocka_unit_test(a_verified_token_vouches_for_no_other),
+        cmocka_unit_test(a_verified_token_ends_with_its_key),
+        cmocka_unit_test(each_of_many_tokens_keeps_its_user),
         cmocka_unit_test(what_is_no_token_is_refused),
         cmocka_unit_test(the_longest_name_fits_a_token),
         cmocka_unit_test(a_forwarded_caller_keeps_its_login),
