@@ -18,11 +18,10 @@ static void expect_txn(struct kv_machine *m, const struct kv_txn *txn) {
 }
 
 static void expect_keys_of(struct kv_machine *m, struct bytes encoded) {
-    struct arena arena = {0};
     struct kv_txn txn;
-    if (kv__txn_decode(encoded, &arena, &txn) == STATUS_OK)
+    if (kv__txn_decode(encoded, &m->expected, &txn) == STATUS_OK)
         expect_txn(m, &txn);
-    arena_close(&arena);
+    arena_clear(&m->expected);
 }
 
 void kv_machine_expect(struct kv_machine *m, struct bytes payload) {

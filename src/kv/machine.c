@@ -67,6 +67,7 @@ void kv_machine_free(struct kv_machine *m) {
     kv__task_free(m->task);
     arena_close(&m->results);
     arena_close(&m->scratch);
+    arena_close(&m->expected);
     free(m);
 }
 

@@ -31,6 +31,7 @@ struct kv_machine {
     struct kv_item *items;                /* SCAN_ITEMS_MAX of them, for the response to a scan */
     struct arena results;                 /* what the last response points to */
     struct arena scratch;                 /* for the command or the read at hand */
+    struct arena expected;                /* for the command that kv_machine_expect() decodes */
     uint64_t sessions_retired;            /* since this machine was made */
     struct kv_tally tally;                /* likewise */
     int64_t uncounted_revision;           /* the newest that began before this machine was made */
