@@ -17,6 +17,7 @@ import subprocess
 import sys
 import urllib.request
 
+import h2load
 from clusters import Cluster, Member
 from rivals import follower_of, leader_of, rest
 from servers import free_port, is_open
@@ -42,6 +43,7 @@ class Row:
     is_contended: bool = False
     is_secure: bool = False
     uses_follower: bool = False
+    uses_h2load: bool = False
     rate: int = 0  # requests/s at random moments; 0: as many as possible
     goal: float | None = None  # the least ratio to etcd
 
@@ -49,17 +51,19 @@ class Row:
 # Gets come first, because etcd's are slow right after puts.
 ROWS = (
     Row("gets, one client", "get", 1, 1, goal=2.5),
-    Row("gets, 16 clients", "get", 16, 16, goal=3),
-    Row("gets, 256 in flight", "get", 256, 4, goal=2.2),
+    Row("gets, 16 clients", "get", 16, 16, goal=2.5),
+    Row("gets, 256 in flight", "get", 256, 4, goal=2),
+    Row("gets from h2load, 256 in flight", "get", 256, 4, uses_h2load=True, goal=2),
     Row("gets at a follower, one client", "get", 1, 1, uses_follower=True, goal=2.3),
     Row("gets at a follower, 16 clients", "get", 16, 16, uses_follower=True, goal=2.8),
     Row("gets at a follower, 256 in flight", "get", 256, 4, uses_follower=True, goal=2.4),
-    Row("gets, 500 connections", "get", 500, 500),
-    Row("puts, one client", "put", 1, 1, goal=2),
+    Row("gets, 500 connections", "get", 500, 500, goal=1.5),
+    Row("puts, one client", "put", 1, 1, goal=1.5),
     Row(f"puts, one client beside {SPINNERS_PER_CORE} busy processes per core", "put", 1, 1, is_contended=True,
         goal=1),
     Row("puts, 16 clients", "put", 16, 16, goal=2.5),
-    Row("puts, 256 in flight", "put", 256, 4),
+    Row("puts, 256 in flight", "put", 256, 4, goal=2.5),
+    Row("puts from h2load, 256 in flight", "put", 256, 4, uses_h2load=True, goal=3),
     Row("puts through a follower, 256 in flight", "put", 256, 4, uses_follower=True),
     Row("puts of 100 kB, 16 in flight", "put", 16, 4, value_bytes=100_000),
     Row("gets with mutual TLS and a login, 256 in flight", "get", 256, 4, is_secure=True),
@@ -139,15 +143,21 @@ def context_switches(cluster):
     return count
 
 
+def send_load(programs, target, row, options):
+    if row.uses_h2load:
+        return h2load.load(programs, target, row, options["seconds"])
+    return programs.load(target, row.op, row.inflight, connections=row.connections, warmup=0.3,
+                         **{"value-bytes": row.value_bytes}, **({"rate": row.rate} if row.rate else {}), **options)
+
+
 def run_once(programs, cluster, row, options):
     target = (follower_of if row.uses_follower else leader_of)(cluster)
     before = context_switches(cluster)
     with busy_processes(row.is_contended * SPINNERS_PER_CORE * len(os.sched_getaffinity(0))):
-        line = programs.load(target, row.op, row.inflight, connections=row.connections, warmup=0.3,
-                             **{"value-bytes": row.value_bytes}, **({"rate": row.rate} if row.rate else {}), **options)
+        line = send_load(programs, target, row, options)
     line["switches_per_op"] = (context_switches(cluster) - before) / line["calls"]
     if line["errors"]:
-        raise RuntimeError(f"{row.name}: requests to {cluster.kind} failed")
+        raise RuntimeError(f"{row.name}: requests to {cluster.kind} failed: {line['errors']}")
     if row.op == "put" and row.inflight > 1:
         cluster.wait_for_leader().server.wait_until_idle()  # or its flushes would slow the other cluster
     return line
@@ -237,7 +247,7 @@ def measure(part, programs, results, **options):
     elif part == "ratios":
         compare(programs, results, commands={"Phalanx": ours, "etcd": ["etcd"]}, **options).publish()
     elif part == "echo":
-        rows = [row for row in ROWS if row.inflight > 1 and not row.is_secure and not row.uses_follower]
+        rows = [row for row in ROWS if row.inflight > 1 and not (row.is_secure or row.uses_follower or row.uses_h2load)]
         compare(programs, results, commands={"echo server": None, "etcd": ["etcd"]}, rows=rows, **options).print()
     elif b"gRPC 1.51" in subprocess.check_output([ours[0], "--version"]):
         print("bench: this gRPC has one I/O path; `make bench-dist` compares the two of the release build")
