@@ -162,6 +162,15 @@ def a_release_runs_the_rows_whose_paths_have_changed_and_resumes(story):
 
 
 @test
+def the_shortest_rows_run_first(story):
+    checkout = Checkout(story)
+    checkout.commit("test/foreign/s3/file", "new")
+    minutes = {"backup-s3": 3, "ci": 100}
+    checkout.results.write_text("".join(f"{name} passed {checkout.first} {minutes.get(name, 12)}\n" for name in rows()))
+    expect(checkout.verify() == (0, ["backup-s3", *ALWAYS[1:], "ci"]))
+
+
+@test
 def a_change_to_the_manual_repeats_only_the_rows_that_execute_it(story):
     checkout = Checkout(story)
     checkout.commit("docs/internals/raft.md", "words")
