@@ -201,6 +201,7 @@ static void go_on(struct rpc__stream *stream) {
 
 static void on_job(struct rpc__job *job) {
     struct rpc__stream *stream = CONTAINER_OF(job, struct rpc__stream, job);
+    stream->queue->unsettled++; /* this may follow a pause, and the owner may make a request */
     stream->is_handled = true;
     pthread_mutex_lock(&stream->lock);
     stream->is_posted = false;
