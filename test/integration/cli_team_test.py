@@ -175,6 +175,43 @@ def colleagues_push_in_turn_after_a_compaction(story):
 
 
 @test
+def a_change_that_its_author_has_undone_protects_nothing(story):
+    ann, bob, cleo = invite_writers(Team(story), "ann", "bob", "cleo")
+    expect(push(ann, story, A="1", B="1")[0] == OK)
+    write(bob, "put app/prod/A 2", "delete app/prod/B")
+    write(bob, "put app/prod/A 1", "put app/prod/B 1")
+    result = push(ann, story, "-delete", A="2")
+    expect(result[0] == OK, result)
+
+    story.say("a colleague's rollback stands, and so does a change that its author has only replaced")
+    write(bob, "put app/prod/A 3")
+    write(cleo, "put app/prod/A 2")
+    expect_refusal(push(ann, story, A="3"), '"cleo"')
+    write(bob, "put app/prod/A 4")
+    write(bob, "put app/prod/A 5")
+    expect_refusal(push(ann, story, A="4"), '"bob"')
+
+
+@test
+def cp_passes_if_the_key_in_its_source_is_newer(story):
+    team = Team(story)
+    ann, cleo = invite_writers(team, "ann", "cleo")
+    promote = "cp", "app/staging", "app/prod"
+    for person, value in (cleo, "false"), (ann, "true"), (cleo, "false"):
+        write(person, f"put app/staging/MAINTENANCE {value}")
+        person.ok(*promote)
+
+    story.say("an older key reverts a change, also when the history is gone")
+    write(ann, "put app/prod/MAINTENANCE true")
+    expect(cleo(*promote)[0] == PRECONDITION)
+    team.root.ok("compact", str(write(ann, "put app/other 1")))
+    status, _, err = cleo(*promote)
+    expect(status == PRECONDITION and b"compacted" in err, status, err)
+    write(cleo, "put app/staging/MAINTENANCE false")
+    cleo.ok(*promote)
+
+
+@test
 def a_rollback_needs_only_the_old_values_that_it_restores(story):
     team = Team(story)
     (ann,) = invite_writers(team, "ann")
