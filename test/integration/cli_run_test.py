@@ -96,8 +96,9 @@ def a_check_that_never_passes_rejects_the_change_and_shows_its_error(story):
     hosts = Hosts(story)
     hosts.run("a", "-check", '[ $COLOR != gray ] || { echo "no $COLOR" >&2; false; }', "-exec-timeout", "5s")
     hosts.wait_for("loaded")
-    status, said = hosts.deliver("gray")
-    expect(status == ERROR and "  | no gray" in said and "did not pass the check within 5 s" in said[-1], said)
+    hosts.leave_rejected("gray")
+    said = hosts.reports()["a"]["output"].splitlines()
+    expect(said[0] == "no gray" and "did not pass the check within 5 s" in said[-1], said)
     expect(hosts.journal()[-1] == ["start", "a", "blue"] and hosts.reports()["a"]["cause"] == "timed_out")
 
     story.say("the rejection outlasts a restart, until somebody puts a key again")
@@ -171,7 +172,7 @@ def with_register_inside_a_host_leaves_before_it_restarts(story):
 
 
 @test
-def by_default_it_soaks_for_ten_seconds_and_a_rollback_needs_no_soak(story):
+def by_default_it_soaks_for_ten_seconds_and_a_rollback_ends_the_soak(story):
     hosts = Hosts(story)
     hosts.run("a", "-check", "true", soak=())
     hosts.wait_for("loaded")
@@ -210,7 +211,7 @@ def an_exit_in_the_soak_rejects_and_two_crashes_take_a_yes_back(story):
 
 
 @test
-def a_start_tries_the_other_values_only_with_a_check(story):
+def a_start_falls_back_only_with_a_check_and_never_to_rejected_values(story):
     hosts = Hosts(story)
     hosts.run("a")
     wait_for_saved(story)
@@ -222,11 +223,32 @@ def a_start_tries_the_other_values_only_with_a_check(story):
     hosts.wait_for("rejected")
     expect(hosts.journal()[-1] == ["start", "a", "blue"], hosts.journal())
 
+    story.say("its own values fail, as after a power cut with a late database")
+    hosts.stop("a")
+    tried = hosts.starts("red")
+    (story.directory / "broken-a").touch()
+    expect(hosts.run("a", "-check", "[ ! -e broken-a ]").wait(60) == 1)
+    expect(hosts.starts("red") == tried, hosts.journal())
+
     story.say("a new version of the program needs the values that the old one has rejected")
-    hosts["a"].terminate()
-    hosts["a"].wait(60)
+    hosts.put("red")
     hosts.run("a", "-check", "[ $COLOR = red ]", command=("sh", "-c", "[ $COLOR = red ] && exec sleep 1000"))
     hosts.wait_for("loaded")
+
+
+@test
+def a_restart_that_only_fails_its_check_takes_no_yes_back(story):
+    hosts = Hosts(story)
+    program = "echo start a $COLOR >>journal; until rm crash 2>/dev/null; do sleep 0.1; done; exit 1"
+    hosts.run("a", "-check", "[ ! -e outage ]", "-exec-timeout", "3s", command=("sh", "-c", program))
+    hosts.wait_for("loaded")
+    expect(hosts.deliver("green")[0] == OK)
+    for name in "outage", "crash":
+        (story.directory / name).touch()
+    hosts.wait_for("reload_failed")
+    (story.directory / "outage").unlink()
+    hosts.wait_for("loaded")
+    expect([words[2] for words in hosts.journal()] == ["blue", "green", "green"], hosts.journal())
 
 
 @test
@@ -324,6 +346,7 @@ def without_a_terminal_the_program_has_its_own_group_and_gets_the_sockets_of_sys
     hosts = Hosts(story)
     (story.directory / "server").write_text("""import os, socket
 assert os.environ["LISTEN_PID"] == str(os.getpid()) and os.environ["LISTEN_FDS"] == "1"
+assert "LISTEN_PIDFDID" not in os.environ
 listener = socket.socket(fileno=3)
 while True:
     listener.accept()[0].sendall(os.environ["COLOR"].encode())""")
@@ -331,7 +354,7 @@ while True:
     story.at_end(listener.close)
 
     def start(name, *command):
-        activation = 'export LISTEN_PID=$$ LISTEN_FDS=1; exec "$@" 3<&0 </dev/null'
+        activation = 'export LISTEN_PID=$$ LISTEN_PIDFDID=1 LISTEN_FDS=1; exec "$@" 3<&0 </dev/null'
         words = CLI, "run", "shop/prod", "-hostname", name, "-dir", "state", "-soak", "1s", "--", *command
         hosts[name] = subprocess.Popen([*DIE_WITH_US, "sh", "-c", activation, "sh", *words], stdin=listener,
                                        cwd=story.directory, stderr=subprocess.DEVNULL, start_new_session=True,

@@ -212,8 +212,10 @@ def a_program_loads_no_files_and_no_subfolders(story):
         expect(f"the programs of shop/prod/ do not get {key}" in ends(GAVE_UP, "put", key, "red", "-wait", "0"))
     expect(ends(OK, "put", "proxy/a", "1").endswith("1 of 1 hosts loaded the files\n"))
     said = ends(ERROR, "delete", "shop/other/COLOR")
-    expect("key: rejected" in said and "files" not in said, said)
-    said = ends(OK, "undo", "shop/other/COLOR", "-revisions", revision_in(said), "-yes")
+    expect("key: rejected" in said and "files" not in said and hosts.sh.ok("get", "shop/other/COLOR") == b"blue", said)
+    deleted = write(hosts.sh, "delete shop/other/COLOR")
+    hosts.wait_for("rejected", "key", folder="shop/other")
+    said = ends(OK, "undo", "shop/other/COLOR", "-revisions", str(deleted), "-yes")
     expect("key: loaded" in said, said)
     hosts["key"].send_signal(signal.SIGSTOP)
     hosts.put("green", "shop/other")
@@ -226,7 +228,8 @@ def a_program_that_ends_after_its_yes_fails_the_wait(story):
     sh = Shell(story.server().start().address)
     reports = Reports(sh, "shop/", group="1")
     for status in ERROR, OK:
-        put = Background(story, sh.address, "put", "shop/A", str(status), *WAIT, "-hosts", "2").wait_for("revision")
+        wait = WAIT if status == OK else ("-wait", "15s")  # until its end, the host may return
+        put = Background(story, sh.address, "put", "shop/A", str(status), *wait, "-hosts", "2").wait_for("revision")
         reports.set("web-1", "loaded")
         put.wait_for("web-1: loaded")
         reports.delete("web-1")
@@ -239,7 +242,7 @@ def a_program_that_ends_after_its_yes_fails_the_wait(story):
 
 
 @test
-def a_named_program_is_awaited_through_a_restart_of_its_unit(story):
+def a_program_is_awaited_through_a_restart_of_its_unit(story):
     sh = Shell(story.server().start().address)
     reports = Reports(sh, "shop/", group="1")
 
@@ -252,12 +255,12 @@ def a_named_program_is_awaited_through_a_restart_of_its_unit(story):
         reports.delete("web-1")
         return put.wait_for("web-1: vanished")
 
-    put = lose_web_1("1", "web-1,web-2", "loaded")
-    reports.set("web-1", "loaded")
-    expect(put.wait(60) == OK and "2 of 2 hosts loaded" in put.output(), put.output())
-    for words in ("2", "web-2", "loaded"), ("3", "web-1,web-2", "rejected"):
-        put = lose_web_1(*words)
-        expect(put.wait(60) == ERROR, put.output())
+    for value, names in ("1", "web-1,web-2"), ("2", "web-2"):
+        put = lose_web_1(value, names, "loaded")
+        reports.set("web-1", "loaded")
+        expect(put.wait(60) == OK and "2 of 2 hosts loaded" in put.output(), put.output())
+    put = lose_web_1("3", "web-1,web-2", "rejected")
+    expect(put.wait(60) == ERROR, put.output())
 
 
 @test

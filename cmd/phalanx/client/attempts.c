@@ -191,7 +191,7 @@ static struct kv_request with_message(const struct pursuit *p) {
 static void explain_message(const struct kv_request *request, struct rpc_outcome *outcome) {
     if (request->sender.message.len > 0 && outcome->code == RPC_UNIMPLEMENTED)
         (void)snprintf(outcome->detail, sizeof outcome->detail,
-                       "this server stores no messages: write without -m");
+                       "this server stores no messages: write without -m and -now");
 }
 
 struct kv_attempt {

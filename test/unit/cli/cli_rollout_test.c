@@ -96,6 +96,26 @@ static void files_outlast_their_mirror_but_a_program_ends_with_its_host(void **s
     assert_int_equal(verdict_after_vanishing(0, MIRROR_PENDING), MIRROR_VANISHED);
 }
 
+static void only_a_program_that_leaves_before_its_turn_is_ignored(void **state) {
+    (void)state;
+    const struct rollout_change change = change_of("c/A", true);
+    struct mirror_host waiter = host_of(MIRROR_REPORTS "c/web", PROGRAM);
+    assert_false(rollout_has_left_early(&change, &waiter));
+    waiter.report.state = MIRROR_VANISHED;
+    waiter.result_revision = REVISION - 1;
+    assert_true(rollout_has_left_early(&change, &waiter));
+
+    struct mirror_host mirror = waiter, loading = waiter, done = waiter, judged = waiter;
+    mirror.report.group = 0;
+    loading.was_loading = true;
+    done.result_revision = REVISION; /* its last report and its end have arrived together */
+    judged.verdict = MIRROR_LOADED;
+    assert_false(rollout_has_left_early(&change, &mirror));
+    assert_false(rollout_has_left_early(&change, &loading));
+    assert_false(rollout_has_left_early(&change, &done));
+    assert_false(rollout_has_left_early(&change, &judged));
+}
+
 /* Whether a host that has waited for an hour is stuck, beside one with this state and age. */
 static bool is_waiter_stuck(const char *other_key, enum mirror_state state, uint64_t age_ms) {
     struct mirror_host waiter = host_of(MIRROR_REPORTS "c/a", PROGRAM);
@@ -125,6 +145,7 @@ int main(void) {
         cmocka_unit_test(a_key_reaches_the_hosts_that_get_it),
         cmocka_unit_test(another_revision_counts_only_with_the_same_keys),
         cmocka_unit_test(files_outlast_their_mirror_but_a_program_ends_with_its_host),
+        cmocka_unit_test(only_a_program_that_leaves_before_its_turn_is_ignored),
         cmocka_unit_test(a_rollout_is_stuck_once_no_turn_of_its_folder_begins_or_ends),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);

@@ -1,5 +1,6 @@
 /* All decisions of `run`, as one table in states.c. It is pure: run.c carries out each action and
- * reports how it has ended, and test/turns does the same in a simulated world.
+ * reports how it has ended, and test/turns does the same in a simulated world. invariant.c says
+ * what is true in each state.
  *
  *     STARTING -> FIRST_TRY -> SECOND_TRY              REVERTING <- RESTARTING
  *                     |            |                       |            ^
@@ -10,7 +11,7 @@
  *
  *     CHECKING -> STOPPING -> TRYING -> SOAKING -> ON_PROBATION
  *         |                      |         |
- *         v                      +---------+-----> RETURNING -> WARMING, FAILING or LEAVING
+ *         v                      +---------+-----> RETURNING -> SERVING, FAILING or LEAVING
  *     CATCHING_UP -> WARMING or FAILING */
 #ifndef PHALANX_CLI_RUN_STATES_H
 #define PHALANX_CLI_RUN_STATES_H
@@ -21,8 +22,8 @@
 enum run_state {
     RUN_STARTING = 1 << 0,   /* no program has started yet */
     RUN_FIRST_TRY = 1 << 1,  /* of a starting host */
-    RUN_SECOND_TRY = 1 << 2, /* with its other values */
-    RUN_WARMING = 1 << 3,    /* it works, but not for long enough to replace saved values */
+    RUN_SECOND_TRY = 1 << 2, /* with its saved values, after the newest have failed */
+    RUN_WARMING = 1 << 3,    /* it works, but not yet for the time of a soak */
     RUN_SERVING = 1 << 4,
     RUN_FAILING = 1 << 5,     /* the program runs, and fails its check */
     RUN_CHECKING = 1 << 6,    /* whether the host can judge the change in this turn */
@@ -60,7 +61,7 @@ enum run_event {
 enum run_action {
     RUN_READ,      /* the folders, into `newest` */
     RUN_CHOOSE,    /* the next step of the turns; TURN_WRITE is RUN_READY */
-    RUN_FIND_GOOD, /* read what the obstacle's writer runs, into `other` */
+    RUN_FIND_GOOD, /* read what the other hosts run, into `found` */
     RUN_WAIT,      /* for a change, the program's exit or `due_at_ms` */
     RUN_BACK_OFF,
     RUN_ABANDON, /* the turn, and back off */
@@ -77,7 +78,7 @@ enum run_action {
 struct run_settings {
     bool has_check;
     uint64_t soak_ms;
-    uint64_t stop_ms; /* between SIGTERM and SIGKILL */
+    uint64_t stop_ms; /* between the stop signal and SIGKILL */
 };
 
 /* The caller sets the first four fields, and zeroes the others. `current` has the saved values. */
@@ -88,11 +89,15 @@ struct run_machine {
     struct run_values current;       /* that the program runs with, or would start with */
 
     enum run_state state;
-    enum run_event event;       /* the last one */
-    struct run_values other;    /* that take the place of `current` if those fail; may be empty */
-    struct run_values previous; /* before the last yes; may be empty */
-    uint64_t now_ms;            /* of that event */
-    uint64_t due_at_ms;         /* when the state's time is up; UINT64_MAX: never */
+    enum run_event event; /* the last one */
+    uint64_t now_ms;      /* of that event */
+    /* Values that can take the place of `current`. Each is empty outside of its states. */
+    struct run_values found;        /* what the other hosts run, from RUN_FIND_GOOD */
+    struct run_values fallback;     /* the saved ones, while a starting host tries the newest */
+    struct run_values before_trial; /* to which a no or a rollback returns */
+    struct run_values before_yes;   /* to which two crashes return */
+    struct run_values failed;       /* which return if their replacement fails too */
+    uint64_t due_at_ms;             /* when the state's time is up; UINT64_MAX: never */
     uint64_t probation_until_ms;
     uint64_t checked; /* the combination at the last check for a change */
     bool has_saved;   /* there are saved values, which a start must not replace at once */
@@ -110,6 +115,9 @@ void run_machine_begin(struct run_machine *machine);
 
 enum run_action run_machine_step(struct run_machine *machine, enum run_event event,
                                  uint64_t now_ms);
+
+/* Frees its values. */
+void run_machine_close(struct run_machine *machine);
 
 /* Whether the machine must hear of the program's exit. Otherwise that ends the process at once,
  * even during a request. */

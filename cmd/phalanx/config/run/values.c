@@ -16,10 +16,10 @@ void run_values_copy(struct run_values *to, const struct run_values *from) {
     memcpy(to->block, from->block, from->len);
 }
 
-void run_values_swap(struct run_values *a, struct run_values *b) {
-    const struct run_values kept = *a;
-    *a = *b;
-    *b = kept;
+void run_values_move(struct run_values *to, struct run_values *from) {
+    free(to->block);
+    *to = *from;
+    *from = (struct run_values){};
 }
 
 void run_values_clear(struct run_values *values) {

@@ -43,7 +43,7 @@ static void put_member(struct json *json, const struct doctor_member *m) {
     json_close(json, '}');
 }
 
-static void print_json(const struct doctor *d, FILE *out) {
+static void print_json(const struct doctor *d, bool shows_keys, FILE *out) {
     struct text_writer w = text_writer_to(out);
     struct json json = {.w = &w};
     json_open(&json, NULL, '{');
@@ -62,7 +62,7 @@ static void print_json(const struct doctor *d, FILE *out) {
         json_text(&json, "member", p->member);
         if (*p->setting)
             json_text(&json, "setting", p->setting);
-        json_text(&json, "text", p->text.text);
+        json_text(&json, "text", shows_keys || !p->names_keys ? p->text.text : "");
         json_text(&json, "action", p->action.text);
         json_close(&json, '}');
     }
@@ -154,7 +154,7 @@ static bool write_bundle(const struct doctor *d) {
     size_t len = 0;
     FILE *out = open_memstream(&result, &len);
     CHECK(out != NULL);
-    print_json(d, out);
+    print_json(d, false, out);
     CHECK(fclose(out) == 0);
     bool is_written = doctor_write_bundle(d, result);
     if (!is_written)
@@ -176,8 +176,9 @@ static enum cli_exit examine(void *context, struct cli_caller *caller) {
     struct doctor *d = context;
     doctor_survey(d, caller);
     doctor_check(d);
+    doctor_check_rejections(d, caller);
     if (d->flags->is_json)
-        print_json(d, stdout);
+        print_json(d, true, stdout);
     else
         print_text(d);
     return d->flags->bundle && !write_bundle(d) ? CLI_EXIT_ERROR : exit_of(d);

@@ -48,6 +48,7 @@ struct doctor_problem {
     char setting[64];            /* may be empty */
     struct failure text;
     struct failure action;
+    bool names_keys; /* in `text`, which a bundle therefore leaves out */
 };
 
 /* Limit on entries: the addresses in -addr plus the members of their clusters. */
@@ -70,6 +71,10 @@ void doctor_compare(struct doctor *d);
 void doctor_check_rotation(struct doctor *d);
 void doctor_check_monitor(struct doctor *d);
 void doctor_check_membership(struct doctor *d, const struct doctor_member *m);
+
+/* Adds the folders whose hosts have rejected their values, as far as the user may read the reports.
+ * This is the only check that needs a leader, and it is left out without one. */
+void doctor_check_rejections(struct doctor *d, struct cli_caller *caller);
 
 /* The value after `prefix` ("NAME=") in the member's settings page, without trailing slashes, so
  * that URLs match. NULL data: it is unknown. */

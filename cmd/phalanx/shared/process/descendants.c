@@ -12,11 +12,12 @@
 #define DESCENDANTS_MAX 32768
 
 /* Fields of /proc/PID/stat, numbered as in proc(5). */
-enum { FIELD_NAME = 2, FIELD_PARENT = 4, FIELD_START = 22 };
+enum { FIELD_NAME = 2, FIELD_PARENT = 4, FIELD_START = 22, FIELD_IGNORED = 33, FIELD_CAUGHT = 34 };
 
 struct process {
     pid_t parent; /* 0: none, or the process is gone */
     long long start_ticks;
+    long long ignored, caught; /* the bit 0 stands for the signal 1 */
 };
 
 static long long field_of(const char *line, int number) {
@@ -27,14 +28,15 @@ static long long field_of(const char *line, int number) {
 }
 
 static struct process process_of(pid_t pid) {
-    char path[32], line[512] = "";
+    char path[32], line[1024] = "";
     (void)snprintf(path, sizeof path, "/proc/%d/stat", pid);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     ssize_t len = read(fd, line, sizeof line - 1);
     (void)close(fd);
     if (len <= 0)
         return (struct process){0};
-    return (struct process){(pid_t)field_of(line, FIELD_PARENT), field_of(line, FIELD_START)};
+    return (struct process){(pid_t)field_of(line, FIELD_PARENT), field_of(line, FIELD_START),
+                            field_of(line, FIELD_IGNORED), field_of(line, FIELD_CAUGHT)};
 }
 
 /* The search delays SIGKILL, so it stops at a process that is older than the ancestor. */
@@ -72,6 +74,12 @@ bool cli_descendants_are_daemons(pid_t session) {
         if (getsid(pids[i]) == session)
             return false;
     return count > 0;
+}
+
+bool cli_process_ignores(pid_t pid, int number) {
+    const struct process p = process_of(pid);
+    const long long bit = 1LL << (number - 1);
+    return p.ignored & bit || (number == SIGWINCH && !(p.caught & bit));
 }
 
 /* The list is complete before the first signal, which spares what a signal handler starts. */

@@ -12,4 +12,7 @@ void cli_descendants_signal(pid_t child, int number);
 /* Whether there are descendants, and all of them have left `session`. */
 bool cli_descendants_are_daemons(pid_t session);
 
+/* Whether this signal, one of the first 31, would have no effect on the process. */
+[[nodiscard]] bool cli_process_ignores(pid_t pid, int number);
+
 #endif

@@ -46,6 +46,12 @@ const struct mirror_host *rollout_find_left_out(const struct cli_place *place,
     return nullptr;
 }
 
+bool rollout_has_left_early(const struct rollout_change *change, const struct mirror_host *host) {
+    return host->report.state == MIRROR_VANISHED && mirror_host_has_program(host) &&
+           host->verdict == MIRROR_PENDING && !host->was_loading &&
+           host->result_revision < change->revision;
+}
+
 static bool has_position(const struct mirror_report *report) {
     return report->state == MIRROR_PENDING || mirror_state_is_result(report->state);
 }

@@ -27,6 +27,11 @@ enum rollout_reach rollout_reach(const struct cli_place *place, const struct mir
 const struct mirror_host *rollout_find_left_out(const struct cli_place *place,
                                                 const struct mirror_hosts *all);
 
+/* Whether a host of `run` has vanished before its turn, as in a scale-in. The change cannot have
+ * been the cause, so the host no longer counts. */
+[[nodiscard]] bool rollout_has_left_early(const struct rollout_change *change,
+                                          const struct mirror_host *host);
+
 /* What the caller must read before a report can be judged. It borrows from the host. */
 struct rollout_question {
     int64_t later_revision; /* is the change still in place there? 0: no need to know */

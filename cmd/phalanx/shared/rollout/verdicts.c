@@ -4,6 +4,8 @@
 #include "base/prefix.h"
 #include "phalanx/output/output.h"
 
+#include <inttypes.h>
+
 /* Of a host's name in the progress, which must fit one line of a terminal. */
 #define SHOWN_NAME_BYTES 24
 
@@ -238,6 +240,11 @@ void rollout_explain_obstacle(const struct rollout *r) {
     if (r->obstacle == ROLLOUT_OTHER_CLUSTER)
         cli_error("%s: the cluster was restored or replaced after this %s; %s again", r->command,
                   r->command, r->command);
+}
+
+void rollout_explain_stay(const struct rollout *r, const char *reason) {
+    cli_error("%s: revision %" PRId64 " is not taken back, because %s", r->command,
+              r->change.revision, reason);
 }
 
 enum cli_exit rollout_conclude(const struct rollout *r, const struct mirror_tally *tally) {

@@ -19,4 +19,7 @@ void rollout_explain_obstacle(const struct rollout *rollout);
 /* Lists the hosts that have no verdict, sums up, and returns the exit status. */
 enum cli_exit rollout_conclude(const struct rollout *rollout, const struct mirror_tally *tally);
 
+/* Says on stderr why a rejected write stays in the store. */
+void rollout_explain_stay(const struct rollout *rollout, const char *reason);
+
 #endif
