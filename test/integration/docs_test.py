@@ -8,7 +8,8 @@ import urllib.request
 
 from support import expect, main, test
 from support.backup import Clock
-from support.pages import INDEX, PAGES, PYTHON, Session, has_commands, matches
+from support.hosts import Hosts
+from support.pages import INDEX, PAGES, PYTHON, Session, blocks, has_commands, matches
 from support.readme import Shop, example
 from support.story import CLI, ROOT, SERVER
 
@@ -38,6 +39,38 @@ def add_test(page):
 
 for each in filter(has_commands, PAGES):
     add_test(each)
+
+
+@test
+def the_guides_invite_their_users_in_the_order_of_the_index_on_one_cluster(story):
+    """Use starts the cluster. Most commands of the other guides need hosts, and test/hosts runs those."""
+    session = Session(story, clients())
+    session.run(ROOT / "docs/use.md")
+    names = re.findall(r"(?m)^\| \[.*?\]\(([\w-]+\.md)\)", INDEX.read_text())
+    invitations = [line for name in names for language, word, text in blocks(INDEX.with_name(name))
+                   for line in text.splitlines(keepends=True)
+                   if (language, word) == ("sh", "") and line.startswith("phalanx invite ")]
+    expect(len(invitations) >= 3, names, invitations)
+    for line in invitations:
+        session.run_block(line)
+
+
+@test
+def the_script_that_chooses_the_code_by_a_key_works(story):
+    [script] = [text for _, _, text in blocks(ROOT / "docs/use.md") if "$RELEASE" in text]
+    hosts = Hosts(story)
+    (story.directory / "start").write_text(script.replace("/opt/shop", str(story.directory)))
+    for release in "v2", "v3":
+        program = story.directory / release / "shop"
+        program.parent.mkdir()
+        program.write_text(f"#!/bin/sh\necho start a {release} >>journal; exec sleep 1000\n")
+        program.chmod(0o755)
+    hosts.sh.ok("put", "shop/prod/RELEASE", "v2")
+    hosts.run("a", command=("sh", "start"), soak=("-soak", "1s"))
+    hosts.wait_for("loaded")
+    for release, status in ("v3", 0), ("missing", 1):
+        expect(hosts.sh("put", "shop/prod/RELEASE", release, "-wait", "5m")[0] == status)
+    expect([words[2] for words in hosts.journal()] == ["v2", "v3", "v3"], hosts.journal())
 
 
 @test

@@ -40,6 +40,7 @@ class Shop:
         program = self.session.directory / "shop"
         program.write_text(PROGRAM)
         program.chmod(0o755)
+        (self.session.directory / "health").touch()  # the page that the examples check
 
     @staticmethod
     def steps(name: str) -> list[tuple[str, str]]:
