@@ -1,9 +1,11 @@
-"""The units of `run` in docs/use.md, as printed, with Debian's gunicorn, HAProxy and PostgreSQL.
+"""The manual's units of `run`, as printed, with Debian's gunicorn, PHP-FPM, HAProxy, nginx and PostgreSQL.
 
-shop.py is the program. node-1 also runs Phalanx, the database, the load balancer and the visitors."""
+shop.py and shop.php are the programs. node-1 also runs Phalanx, the database, the load balancer and the visitors."""
 
+import concurrent.futures
 import contextlib
 import http.client
+import json
 import pathlib
 import re
 import shutil
@@ -11,19 +13,22 @@ import time
 
 import manual
 from support import expect, main, test
-from support.story import require, wait_until
+from support.pages import blocks
+from support.story import ROOT, require, wait_until
 from support.threads import Threads
 from use_page import AS_ROOT, GUIDE, hosts_with_a_cluster
 
 SETTINGS, SECRETS = "shop/prod/settings", "shop/prod/secrets"
 PRINTED_HOSTS = "web-1,web-2,web-3,worker-1"
 WEB = "gunicorn --chdir /srv -c /srv/shop.py shop:application"
+TAKEN_BACK = "has taken the change back"
 WORKER = "/usr/bin/python3 /srv/shop.py"
 
-START_DATABASE = """programs=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
-runuser -u postgres -- $programs/initdb --no-sync /tmp/database
-echo host all all 10.0.0.0/24 scram-sha-256 >>/tmp/database/pg_hba.conf
-systemd-run -u database -p User=postgres $programs/postgres -D /tmp/database -h 10.0.0.1 -k /tmp -F
+FIND_DATABASE = "programs=$(printf '%s\\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)\n"
+CREATE_DATABASE = FIND_DATABASE + """runuser -u postgres -- $programs/initdb --no-sync /tmp/database
+echo host all all 10.0.0.0/24 scram-sha-256 >>/tmp/database/pg_hba.conf"""
+START_DATABASE = FIND_DATABASE + """systemd-run -u database -p User=postgres -p KillSignal=INT -p KillMode=mixed \\
+  $programs/postgres -D /tmp/database -h 10.0.0.1 -k /tmp -F
 until $programs/pg_isready -h /tmp; do sleep 0.2; done"""
 SCHEMA = """CREATE TABLE jobs (name text PRIMARY KEY, state text); GRANT ALL ON jobs TO PUBLIC;
 CREATE USER first PASSWORD 'one'"""
@@ -89,8 +94,9 @@ class Shop:
         require("psql")
         self.story, shared = story, story.directory / "shared"
         self.hosts = hosts_with_a_cluster(story, count, shared)
-        self.first = self.hosts[0]
+        self.first, self.unit = self.hosts[0], "shop"
         shutil.copy(pathlib.Path(__file__).with_name("shop.py"), shared)
+        self.first.run(CREATE_DATABASE)
         self.first.run(START_DATABASE)
         self.sql(SCHEMA)
         self.first.run(AS_ROOT + f"""phalanx put {SETTINGS}/PORT 8000; phalanx put {SETTINGS}/COLOR blue
@@ -111,9 +117,15 @@ class Shop:
             host.run(f"cat >/etc/systemd/system/{name}", text)
         host.run(f"systemctl enable --now {' '.join(units)}")
 
+    def reports(self):
+        return json.loads(self.first.run(AS_ROOT + f"phalanx mirrors {SETTINGS} -o json -timeout 60s"))["mirrors"]
+
+    def wait_until(self, state):
+        wait_until(lambda: [report["state"] for report in self.reports()] == [state] * len(self.hosts), 120,
+                   f"that all hosts report {state}")
+
     def wait_until_loaded(self):
-        wait_until(lambda: self.first.run(AS_ROOT + f"phalanx mirrors {SETTINGS}").count("loaded") == len(self.hosts),
-                   90, "that all hosts have loaded")
+        self.wait_until("loaded")
 
     def operate(self, command, is_good, stdin=""):
         began = time.monotonic()
@@ -138,7 +150,7 @@ class Shop:
         expect(said.count(": not tried") == len(self.hosts) - 1, said)
 
     def journal(self, host):
-        return host.run("journalctl -u shop -o cat")
+        return host.run(f"journalctl -u {self.unit} -o cat")
 
     def count_hosts_that_logged(self, text):
         return sum(text in self.journal(host) for host in self.hosts)
@@ -147,7 +159,8 @@ class Shop:
         return int(self.sql(f"SELECT count(*) FROM jobs WHERE state = '{state}'"))
 
     def expect_clean_stop(self, host):
-        expect(host.run("systemctl stop shop; systemctl is-active shop || true") == "inactive\n", self.journal(host))
+        expect(host.run(f"systemctl stop {self.unit}; systemctl is-active {self.unit} || true") == "inactive\n",
+               self.journal(host))
 
     @contextlib.contextmanager
     def without_the_worker(self):
@@ -186,6 +199,7 @@ def rotate_the_password(shop, visitors, web):
     shop.sql("CREATE USER second PASSWORD 'two'")
     first_attempt = shop.rotate("secnod", "two", is_good=False)
     shop.expect_stop_at_first(first_attempt)
+    expect(TAKEN_BACK in first_attempt, first_attempt)
     visitors.expect_page("blue first", web)
     shop.rotate("second", "two")
     expect(shop.sql("SELECT count(*) FROM pg_stat_activity WHERE usename = 'first'") == "0")
@@ -253,9 +267,123 @@ def with_a_socket_a_single_host_fails_no_request_and_it_starts_without_a_cluster
 @test
 def the_unit_has_not_failed_after_a_stop_of_a_program_that_dies_of_sigterm(story):
     shop = Shop(story, 1)
-    shop.install(shop.first, "/usr/bin/python3 -m http.server $PORT", {"shop.service": printed_unit("shop.service")})
+    shop.first.run("touch health")
+    shop.install(shop.first, "/usr/bin/python3 -m http.server -d /srv $PORT",
+                 {"shop.service": printed_unit("shop.service")})
     shop.wait_until_loaded()
     shop.expect_clean_stop(shop.first)
+
+
+def count_serving(shop):
+    return sum("blue" in host.run("curl -s localhost:8000 || true") for host in shop.hosts)
+
+
+def cut_the_power_beside_a_rejected_value(shop):
+    shop.operate(f"phalanx put {SETTINGS}/FAULT crash", is_good=True)
+    shop.wait_until("rejected")
+    shop.first.run("systemctl stop database")
+    for host in shop.hosts:
+        host.run("systemctl kill -s KILL shop")
+    wait_until(lambda: all(shop.journal(host).count("Scheduled restart job") >= 2 for host in shop.hosts), 120,
+               "that each host has failed without the database")
+    shop.first.run(START_DATABASE)
+    wait_until(lambda: count_serving(shop) == len(shop.hosts), 120, "that all hosts serve")
+    expect(sum(shop.journal(host).count("starts with the fault crash") for host in shop.hosts) == 1)
+    shop.write(f"put {SETTINGS}/FAULT none")
+
+
+def retry_a_typo_beside_a_dead_password(shop):
+    shop.sql("ALTER USER first PASSWORD 'two'")
+    shop.first.run("cat >secrets.env", f"DATABASE_URL={url('frist', 'two')}\n")
+    job = f"push secrets.env {SECRETS}"
+
+    def count_restarts():
+        return sum(shop.journal(host).count("Scheduled restart job") for host in shop.hosts)
+
+    for _ in range(3):
+        before = count_restarts()
+        expect(TAKEN_BACK not in shop.write(job, is_good=False))
+        wait_until(lambda before=before: count_restarts() > before, 120, "the next start of the failed host")
+    expect(shop.count_hosts_that_logged('user "frist"') == 1 and count_serving(shop) == len(shop.hosts) - 1)
+    shop.first.run("cat >secrets.env", f"DATABASE_URL={url('first', 'two')}\n")
+    shop.write(job)
+
+
+@test
+def no_host_tries_a_rejected_value_after_a_power_cut_and_a_retried_typo_costs_one_host(story):
+    shop = Shop(story, 3)
+    for host in shop.hosts:
+        shop.install(host, WEB, {"shop.service": printed_unit("shop.service")})
+    shop.wait_until_loaded()
+    cut_the_power_beside_a_rejected_value(shop)
+    retry_a_typo_beside_a_dead_password(shop)
+
+
+# ---- PHP-FPM
+
+PHP_POOL = "listen = 9100\npm = static\npm.max_children = ${WORKERS}\n"
+NGINX = """upstream shop {{ {servers} }}
+server {{
+  listen 81;
+  location / {{ include fastcgi_params; fastcgi_param SCRIPT_FILENAME /srv/shop.php; fastcgi_pass shop; }}
+}}
+"""
+
+
+def start_php_hosts(shop):
+    """The hosts have no nginx of their own, so the pool listens on a port."""
+    require("cgi-fcgi")
+    [version] = [folder.parent.name for folder in pathlib.Path("/etc/php").glob("*/fpm")]
+    shop.unit = f"php{version}-fpm"
+    shop.first.run("tee shop.php >health.php", pathlib.Path(__file__).with_name("shop.php").read_text())
+    shop.first.run(AS_ROOT + f"phalanx put {SETTINGS}/WORKERS 4")
+    files = {path: text for _, path, text in blocks(ROOT / "docs/reference/cli.md") if "fpm" in path}
+    for host in shop.hosts:
+        host.run("mkdir -p /run/php; phalanx context save shop <invitation.env")
+        for path, text in files.items():
+            text = text.replace("/run/php/php8.2-fpm.sock", "127.0.0.1:9100") + (PHP_POOL if "pool.d" in path else "")
+            host.run(f"install -D -m 644 /dev/stdin {path.replace('8.2', version)}", text.replace("8.2", version))
+        host.run(f"systemctl daemon-reload; systemctl start {shop.unit}")
+    shop.wait_until_loaded()
+
+
+def balance_with_nginx(shop):
+    require("nginx")
+    servers = " ".join(f"server {host.address}:9100;" for host in shop.hosts)
+    shop.first.run("cat >/etc/nginx/conf.d/shop.conf; systemctl reload-or-restart nginx", NGINX.format(servers=servers))
+
+
+def scale_in_during_a_rollout(shop):
+    job = f"phalanx put {SETTINGS}/COLOR green -wait 5m"
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        said = thread.submit(shop.operate, job, is_good=True)
+        wait_until(lambda: shop.count_hosts_that_logged("restarting with"), 60, "the first turn")
+        leaving = next(host for host in reversed(shop.hosts) if "restarting with" not in shop.journal(host))
+        shop.hosts.remove(leaving)
+        balance_with_nginx(shop)
+        shop.expect_clean_stop(leaving)
+        expect("2 of 2 hosts loaded" in said.result(), said.result())
+
+
+@test
+def php_fpm_in_its_own_unit_fails_no_request_behind_nginx(story):
+    shop = Shop(story, 3)
+    start_php_hosts(shop)
+    balance_with_nginx(shop)
+    visitors = Visitors(story, shop.first, 81)
+    visitors.expect_page("blue first", shop.hosts)
+    scale_in_during_a_rollout(shop)
+    visitors.expect_page("green first", shop.hosts)
+
+    change = shop.write(f"put {SETTINGS}/COLOR yellow")
+    visitors.expect_page("yellow first", shop.hosts)
+    said = shop.write(f"put {SETTINGS}/WORKERS fuor", is_good=False)
+    shop.expect_stop_at_first(said)
+    expect(TAKEN_BACK in said and shop.first.run(AS_ROOT + f"phalanx get {SETTINGS}/WORKERS").strip() == "4", said)
+    shop.roll_back(SETTINGS, change)
+    visitors.expect_page("green first", shop.hosts)
+    story.say(visitors.count, "requests")
+    expect(shop.count_hosts_that_logged("Scheduled restart job") == 0, *map(shop.journal, shop.hosts))
 
 
 if __name__ == "__main__":

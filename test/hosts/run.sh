@@ -6,7 +6,7 @@
 #   run.sh systemd                          the variations of docs/install.md, and key rotations
 #   run.sh mistakes                         the same hosts, with a new operator's mistakes
 #   run.sh mirror_units                     the units of docs/use.md, with nginx
-#   run.sh rollout                          its unit of `run`, with gunicorn, HAProxy and PostgreSQL
+#   run.sh rollout                          the units of `run`, with gunicorn, PHP-FPM and PostgreSQL
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 

@@ -1,6 +1,6 @@
 """The application of rollout_test.py. It runs on Debian's Python, which has gunicorn and psycopg2.
 
-    gunicorn -c shop.py shop:application    each request uses the database, and /JOB queues a job
+    gunicorn -c shop.py shop:application    each request uses the database, and /job-N queues a job
     python3 shop.py                         the worker, which loses the job in hand if it is killed
 
 Each process keeps its connection, as a pool does. FAULT names what happens five seconds after the start."""
@@ -56,7 +56,7 @@ def post_worker_init(_worker):
 
 
 def application(request, respond):
-    if job := request["PATH_INFO"][1:]:
+    if (job := request["PATH_INFO"][1:]).startswith("job-"):
         query("INSERT INTO jobs VALUES (%s, 'queued') ON CONFLICT DO NOTHING", job)
     (user,) = query("SELECT session_user")
     page = f"{os.uname().nodename} {os.environ['COLOR']} {user}".encode()
