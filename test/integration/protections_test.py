@@ -195,6 +195,22 @@ def the_service_does_not_start_with_a_line_that_systemd_misreads(story):
         (b'NODE_REGION="eu\nBACKUP_KEY=hunter2', "quote"), (b'NODE_REGION="eu\nBACKUP_KEY="hunter2"', "quote"),
         (b"NODE_REGION=eu\\\nBACKUP_KEY=hunter2", "backslash"), (b"# C:\\\nBACKUP_KEY=hunter2", "backslash"),
         (b"INITIAL_ROOT_PASSWORD=a\\hunter2", "removes the backslash"),
+        *((b"INITIAL_ROOT_PASSWORD=" + value, "expands no") for value in (
+            b"${hunter2}", b'"${hunter2:-x}"', b"$hunter2", b'"$hunter2"', b"hunter2$SUFFIX", b"$(cat hunter2)",
+            b"`cat hunter2`", b"$'hunter2'", b"{{hunter2}}", b"~/hunter2", b"/srv/$hunter2/data")),
+        *((b"INITIAL_ROOT_PASSWORD=" + value, "after the closing quote") for value in (
+            b'""hunter2""', b'"hunter2""', b"'it''s hunter2'", b'"hunter2";', b'"hunter2" TICK_MS=100')),
+        (b". /etc/hunter2.env", "reads no other file"), (b"source hunter2", "reads no other file"),
+        (b"set -a; . hunter2", "reads no other file"), (b"hunter2", "equals sign"), (b"[Service]", "equals sign"),
+        (b"NODE_REGION=eu BACKUP_KEY=hunter2", "own line"), (b"http_proxy=a https_proxy=hunter2", "own line"),
+        (b"NODE_REGION= BACKUP_KEY=hunter2", "own line"), (b"NODE_REGION=eu, BACKUP_KEY=hunter2", "own line"),
+        (b"NODE_REGION=euBACKUP_KEY=hunter2", "own line"), (b"A=1&&AWS_SECRET_ACCESS_KEY=hunter2", "own line"),
+        (b"A=hunter2; export A", "semicolon"), (b"A=hunter2;", "semicolon"), (b"A=hunter2 // old", "comment"),
+        (b"A=hunter2 && true", "rest of the line"), (b"A==hunter2", "second equals sign"),
+        ("A=\u201chunter2\u201d".encode(), "typographic"), ("A=hunter2\u00a0".encode(), "invisible"),
+        (b"A=hunter2\x1b[201~", "invisible"), (b'A="eu\nBACKUP_KEY=hunter2"', "quote"), (b"2A=hunter2", "ignores"),
+        (b"A=a,\\\n BACKUP_KEY=hunter2", "backslash"), (b"# C:\\\nhttps_proxy=hunter2", "backslash"),
+        (b"SEEDS=hunter2,\\\r", "CR LF"), (b"SEEDS=a,\\\nHTTPS_PROXY=hunter2", "backslash"),
     ):
         done = check_as_the_unit(story, b"TLS_CA='a\nb'\n" + line + b"\nTICK_MS=100\n")
         expect(done.returncode == 2 and done.stderr.count("\n") == 1 and "hunter2" not in done.stderr, line, done)
@@ -207,6 +223,10 @@ def the_service_does_not_start_with_a_line_that_systemd_misreads(story):
                     re.sub(rb"#(?=[A-Z])", b"", example), b"# export A=1 # caf\xe9\n; old\nset -a\n A = 1",
                     b"A=tulip#42\nB='a # b'\nC=\"a \\\" # b\"\nEXPORT=export a\n", b"SEEDS=a,\\\n  b\n",
                     b"A='a\\b'\nB=a\\ b\n",
+                    b"A=pa$word#1\nB=\"pa$$word\"\nC=$2a$10$x\nD='${A} `b`'\nE=\\$HOME\nF=\"\\${A}\"\nG=a;b`c$\n",
+                    b"PEERS=A=a:1, B=b:1,\\\n  C=c:1\nSTART_FLAGS=--rejoin --log-level=debug\nA = $3 and a half\nB = QUJD=\n",
+                    "A=Ann's caf\u00e9\nB=[\"a\",\"b\"]\nC=-Xmx1g -Dx=\"y z\"\nD=https://a/b?c=d&e=f\nE=0 3 * * *\n".encode(),
+                    b"#!/bin/sh\nset -o allexport\nA=\nB=''\nC= \nset +a\n",
                     b'TLS_KEY="-----BEGIN KEY-----\nAA/A+==\n-----END KEY-----\n"\n'):
         done = check_as_the_unit(story, content)
         expect((done.returncode, done.stderr) == (0, ""), content, done)
