@@ -9,6 +9,7 @@ from support.fly import (
     NEW_REGIONS,
     OLD_REGIONS,
     Fly,
+    before_the_closures,
     create_by_hand,
     flyctl,
     is_update,
@@ -247,6 +248,22 @@ def a_move_destroys_only_what_it_has_replaced(story):
     expect(learner in fly.app.machines and replaced in fly.app.machines)
     expect(f"skipping machine {replaced.id}" in said, said)
     expect(unused in fly.app.volumes and not unused.machine and f"fly volumes destroy {unused.id}" in said, said)
+
+
+@test
+def a_move_leaves_a_volume_that_another_machine_has_attached_since(story):
+    fly = in_the_old_regions(story)
+    kill_after(fly, "machine destroy")
+    [volume] = [one for one in fly.app.volumes if not one.machine]
+    with before_the_closures(fly):
+        fly.shell(f"fly scale count 1 --region {volume.region} --yes")
+    expect(volume.machine, "a new machine takes the unattached volume of its region")
+
+    def is_due(moment, words):
+        expect(words[:3] != ["volumes", "destroy", volume.id], "the script tries to destroy it")
+        return is_update(moment, words)
+    expect(kill_script(fly, fly.root, MOVE, is_due))
+    expect(volume in fly.app.volumes and sorted(one.region for one in fly.voters()) == sorted(NEW_REGIONS.split(",")))
 
 
 @test
