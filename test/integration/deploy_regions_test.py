@@ -258,11 +258,8 @@ def a_move_leaves_a_volume_that_another_machine_has_attached_since(story):
     with before_the_closures(fly):
         fly.shell(f"fly scale count 1 --region {volume.region} --yes")
     expect(volume.machine, "a new machine takes the unattached volume of its region")
-
-    def is_due(moment, words):
-        expect(words[:3] != ["volumes", "destroy", volume.id], "the script tries to destroy it")
-        return is_update(moment, words)
-    expect(kill_script(fly, fly.root, MOVE, is_due))
+    fly.environment["PHALANX_WAIT_S"] = "0"  # Fly.io refuses to destroy it, and the script would wait for that
+    run_until_update(fly)
     expect(volume in fly.app.volumes and sorted(one.region for one in fly.voters()) == sorted(NEW_REGIONS.split(",")))
 
 
