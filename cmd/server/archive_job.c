@@ -151,9 +151,10 @@ static void finished(struct callback *event) {
                   log_text("problem", problem));
     }
     if (job->replay_id != 0) {
-        server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_BACKUP_REPLAYED,
-                                                 .replay = {problem, job->last_index,
-                                                            job->voter_count}});
+        server__step(s,
+                     (struct lifecycle_event){.kind = LIFECYCLE_EVENT_BACKUP_REPLAYED,
+                                              .replay = {problem, job->last_index, job->voter_count,
+                                                         job->status == STATUS_DISK_FULL}});
         return;
     }
     end_thread(job);

@@ -57,6 +57,7 @@ struct lifecycle_restore {
     uint64_t seen_at_ms;   /* the first survey that listed the seal; 0: none has */
     uint64_t replay_at_ms; /* no replay begins earlier */
     char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* why the last replay failed; empty: no error */
+    bool lacks_space;                           /* it failed on a full disk */
 };
 
 struct lifecycle_neighbor {

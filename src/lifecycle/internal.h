@@ -235,7 +235,7 @@ void lifecycle__install_backup(struct lifecycle *l);
 /* Whether a blank node must not create an empty cluster, now or at all. */
 bool lifecycle__awaits_backup(const struct lifecycle *l);
 /* Leaves `text` unchanged unless the node waits for the archive. */
-void lifecycle__explain_restore(const struct lifecycle *l, char *text);
+void lifecycle__explain_restore(struct lifecycle *l);
 
 /* ---- membership.c ---- */
 void lifecycle__open_membership(struct lifecycle *l);

@@ -26,6 +26,8 @@
 static void clear_obstacle(struct lifecycle *l) {
     l->status.is_refusing = false;
     l->obstacle[0] = '\0';
+    l->status.lineage.restoring = NODE_RESTORING_NONE;
+    l->status.lineage.restoring_id = 0;
 }
 
 /* ---- The proposer ---------------------------------------------------------------------------- */
@@ -254,7 +256,7 @@ static void plan_as_blank(struct lifecycle *l, const struct lifecycle_known *pro
                           struct bootstrap_plan *plan) {
     plan->is_set =
         proposer || l->joins_only || l->status.is_refusing || lifecycle__awaits_backup(l);
-    lifecycle__explain_restore(l, l->obstacle);
+    lifecycle__explain_restore(l);
     if (!proposer || !l->standing.can_witness)
         return;
     plan->proposer = proposer->id;

@@ -100,8 +100,19 @@ struct node_restore {
     int64_t revision;     /* its revision, before the bump */
 };
 
+/* The states of an automatic restore on which a script may act. */
+enum node_restoring {
+    NODE_RESTORING_NONE,
+    NODE_RESTORING_AWAITS_FAILOVER, /* it begins with `phalanx backup failover` */
+    NODE_RESTORING_REPLAYS,
+    NODE_RESTORING_LACKS_SPACE, /* the last replay has failed on a full disk */
+};
+
 /* What a running node has found out. IDs are 0 where there is no such cluster. */
 struct node_lineage {
+    bool is_removed; /* from its cluster, and not added again */
+    enum node_restoring restoring;
+    uint64_t restoring_id; /* the cluster in the archive to which that state refers */
     bool is_sealed;
     char seal_text[NODE_SEAL_TEXT_BYTES]; /* NODE_SEALED_TEXT and advice; empty: not sealed */
     bool is_unchecked;     /* the node serves, but could not look for a seal since it started */

@@ -18,6 +18,10 @@ const char *node_gossip_name(enum node_gossip_state state);
 enum node_role { NODE_FOLLOWER, NODE_CANDIDATE, NODE_LEADER, NODE_LEARNER };
 const char *node_role_name(enum node_role role);
 
+const char *node_restoring_name(enum node_restoring restoring);
+
+#define NODE_REMOVED_TEXT "this member was removed from its cluster: use another member"
+
 /* Who watches for changes on this node. */
 struct node_watches {
     uint64_t streams;
@@ -63,8 +67,9 @@ struct node_status {
     uint64_t last_index;
     uint64_t commit_index;
     uint64_t applied_index;
-    uint64_t flushed_index; /* the state on the disk contains all entries up to here */
-    uint64_t setting_index; /* the last change of the cluster's settings; 0: not in this run */
+    uint64_t flushed_index;   /* the state on the disk contains all entries up to here */
+    uint64_t setting_index;   /* the last change of the cluster's settings; 0: not in this run */
+    uint64_t confirmed_token; /* of the last read for which a quorum confirmed this leader */
     int64_t revision;
     int64_t compact_revision; /* older revisions can no longer be read; 0: all can */
     uint64_t history_ms;      /* the age of the oldest readable revision; 0: unknown */

@@ -208,7 +208,8 @@ void archive_replay(struct world *w, struct machine *m, uint64_t cluster_id) {
     const struct folder *folder = find_folder(w, cluster_id, m->setup.uses_copy);
     struct lifecycle_replay replay = {.problem = "unreadable"};
     if (folder && archive_is_reachable(w, m) && !folder->lacks_part && !folder->is_corrupt) {
-        replay = (struct lifecycle_replay){NULL, folder->now.last_index, folder->voter_count};
+        replay =
+            (struct lifecycle_replay){NULL, folder->now.last_index, folder->voter_count, false};
         m->replayed = (struct data){.digest = sim_random_next(&w->random) | 1,
                                     .family = mix_bits(cluster_id + replay.last_index) | 1,
                                     .index = replay.last_index,

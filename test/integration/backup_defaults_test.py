@@ -25,9 +25,12 @@ def blank_nodes_wait_beside_their_backup_until_it_is_restored_as_advised(story):
     for node in cluster.launch():
         wait_for_reason(node, f"phalanx backup failover $BACKUP_URL -cluster {old}", "BACKUP_RESTORE=off")
         expect(node.status().cluster_id == 0 and node.http("/ready")[0] == 503)
+        status = Shell(node.address).json("status")
+        expect((status["restoring"], status["restoring_cluster_id"]) == ("awaits_failover", old), "fly.sh needs it")
     expect(story.cli("status", "-all", "-o", "json", "-addr", cluster["a"].address).status == 0, "fly.sh needs it")
     follow_advice(story, cluster["c"], "backup failover")
     expect(expect_restored(list(cluster), "saved") != old)
+    expect(all(Shell(node.address).json("status")["restoring"] == "none" for node in cluster))
 
 
 @test

@@ -3,6 +3,7 @@
 
 import os
 import re
+import shutil
 
 from support import expect, main, test
 from support.fly import (
@@ -105,6 +106,26 @@ def a_backup_from_the_old_regions_is_restored_in_open_ones(story):
     expect("no new machines in ord,jnb" in operator.run(f"deploy/fly.sh moon --restore {saved_file}"))
     for machine in operator.app.machines:
         machine.health_failures.clear()  # the node that restores the backup restarts itself
+    expect_only(operator, written)
+
+
+@long_test
+def machines_that_wait_blank_are_updated_and_restored(story):
+    """They have lost their volumes, and still run the previous release."""
+    operator, written = new_operator(story), {}
+    operator.app.program = os.environ.get("PHALANX_PREVIOUS") or SERVER
+    operator.run("deploy/fly.sh planet --backup bucket")
+    write_and_archive(operator, written, "old")
+    for machine in operator.app.machines:
+        machine.kill()
+        shutil.rmtree(machine.volume.path)
+    for machine in operator.app.machines:
+        machine.start()
+    wait_until(lambda: "backup failover" in operator.app.machines[0].log(), 120, "that they ask for an operator")
+    upgrade_at_the_next_deploy(operator)
+    operator.run(f"deploy/fly.sh planet --restore {operator.key_file}")
+    for machine in operator.app.machines:
+        machine.health_failures.clear()
     expect_only(operator, written)
 
 

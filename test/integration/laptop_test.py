@@ -3,6 +3,7 @@
 
 `make containers` runs it against real servers. PHALANX_BASH is the path of another bash, such as 3.2."""
 
+import json
 import os
 import subprocess
 
@@ -152,7 +153,7 @@ def restores_blank_machines_only_when_told_to(story):
     laptop.succeed("app", "--backup", "bucket")
     expect("BACKUP_RESTORE" not in laptop.secrets())
     laptop.write(machines="", volumes="", unhealthy="m1\n", revision="1000000002",
-                 waiting="run `phalanx backup failover $BACKUP_URL -cluster 00000000000000ab`")
+                 waiting='{"restoring":"awaits_failover","restoring_cluster_id":"00000000000000ab"}')
     saved = laptop.home / ".config/phalanx/app.env"
     done = laptop.run("app", "--backup", "bucket")
     expect(done.returncode == 1 and f"fly.sh app --restore {saved}" in done.stderr, done.stderr)
@@ -160,6 +161,19 @@ def restores_blank_machines_only_when_told_to(story):
     laptop.write(machines="", volumes="")
     laptop.run("app", "--restore", saved)
     expect("-cluster 00000000000000ab" in laptop.read("calls") and "BACKUP_RESTORE" not in laptop.secrets())
+
+
+@test
+def updates_machines_that_are_in_no_cluster_unless_they_replay_the_backup(story):
+    laptop = Laptop(story)
+    laptop.succeed("app", "--backup", "bucket")
+    message = 'restoring cluster, "restoring":"replaying", phalanx backup failover URL -cluster 00000000000000ab'
+    laptop.write(unhealthy="m1\nm2\nm3\nm4\nm5\n", refusal="no quorum")
+    for fields, updates in (({"cluster_id": "0" * 16}, 5), ({"cluster_id": "0" * 16, "restoring": "none"}, 5),
+                            ({"cluster_id": "0" * 16, "restoring": "replaying"}, 0), ({"cluster_id": "01"}, 0), ({}, 0)):
+        laptop.write(waiting=json.dumps({"waiting_for": message, **fields}))
+        done = laptop.run("app")
+        expect(laptop.read("calls").count("--only-machines") == updates and "--restore" not in done.stderr, fields, done)
 
 
 @test

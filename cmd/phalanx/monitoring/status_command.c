@@ -46,9 +46,11 @@ static void print_json(const char *address, const struct answer *answer) {
     json_hex(&json, "identity", s->identity);
     json_hex(&json, "cluster_id", s->cluster_id);
     json_text(&json, "version", answer->version);
-    json_text(&json, "role", node_role_name(s->role));
+    json_text(&json, "role", s->lineage.is_removed ? "removed" : node_role_name(s->role));
     json_u64(&json, "term", s->term);
     json_text(&json, "waiting_for", s->waiting);
+    json_text(&json, "restoring", node_restoring_name(s->lineage.restoring));
+    json_hex(&json, "restoring_cluster_id", s->lineage.restoring_id);
     json_u64(&json, "voter_count", s->voter_count);
     json_u64(&json, "learner_count", s->learner_count);
     json_text(&json, "leader_id", s->leader_name);
@@ -119,7 +121,8 @@ static void print_cluster(const struct node_status *s) {
 /* The node knows its cluster, but is no member of it. */
 static void print_outside(const char *address, const struct answer *answer) {
     const struct node_status *s = &answer->status;
-    printf("%s at %s: waits to be taken in: `phalanx member add %s` does it\n", s->name, address,
+    printf("%s at %s: %swaits to be taken in: `phalanx member add %s` does it\n", s->name, address,
+           s->lineage.is_removed ? "was removed from its cluster, serves no keys, and " : "",
            s->name);
     printf("  identity  %016" PRIx64 " in cluster %016" PRIx64 "\n", s->identity, s->cluster_id);
     print_node(answer);
@@ -175,7 +178,7 @@ static void print_text(const char *address, const struct answer *answer) {
         print_waiting(address, answer);
         return;
     }
-    if (s->voter_count == 0) {
+    if (s->voter_count == 0 || s->lineage.is_removed) {
         print_outside(address, answer);
         return;
     }

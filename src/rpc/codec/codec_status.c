@@ -5,6 +5,13 @@
 
 #include "phalanx/v1/cluster.upb.h"
 
+static const int32_t restoring_numbers[] = {
+    [NODE_RESTORING_NONE] = phalanx_v1_RESTORING_UNSPECIFIED,
+    [NODE_RESTORING_AWAITS_FAILOVER] = phalanx_v1_RESTORING_AWAITS_FAILOVER,
+    [NODE_RESTORING_REPLAYS] = phalanx_v1_RESTORING_REPLAYING,
+    [NODE_RESTORING_LACKS_SPACE] = phalanx_v1_RESTORING_DISK_FULL,
+};
+
 static void map_status(struct rpc__map *m, phalanx_v1_StatusResponse *message,
                        struct node_status *status) {
     RPC__MAP_TEXT(StatusResponse, node_id, status->name);
@@ -49,6 +56,9 @@ static void map_status(struct rpc__map *m, phalanx_v1_StatusResponse *message,
     RPC__MAP(StatusResponse, awaits_promotion, status->awaits_promotion);
     RPC__MAP(StatusResponse, is_sealed, status->lineage.is_sealed);
     RPC__MAP(StatusResponse, is_diverged, status->comparison.is_diverged);
+    RPC__MAP(StatusResponse, is_removed, status->lineage.is_removed);
+    RPC__MAP_ENUM(StatusResponse, restoring, status->lineage.restoring, restoring_numbers);
+    RPC__MAP(StatusResponse, restoring_cluster_id, status->lineage.restoring_id);
 }
 
 size_t rpc__status_encode(const struct node_status *status, uint8_t data[RPC__STATUS_BYTES_MAX]) {

@@ -19,7 +19,7 @@ sys.path.append(str(ROOT / "test/containers"))
 import flyctl
 import manual
 
-DISK_FULL = "this node cannot use the backup, so no cluster is created: cannot load a base: the disk is full"
+DISK_FULL = '{"cluster_id":"0000000000000000","waiting_for":"any words","restoring":"disk_full"}'
 OLD_REGIONS = "ord,jnb,lhr,sin,fra"
 NEW_REGIONS = "iad,sjc,lhr,sin,fra"
 CLUSTER_KEY = "1" * 64

@@ -31,7 +31,7 @@ static bool replays(void) {
 
 static void finish_replay(const char *problem, raft_index last_index, size_t voter_count) {
     step((struct lifecycle_event){LIFECYCLE_EVENT_BACKUP_REPLAYED,
-                                  .replay = {problem, last_index, voter_count}});
+                                  .replay = {problem, last_index, voter_count, false}});
 }
 
 static void given_replay(void) {
@@ -407,13 +407,29 @@ static void by_default_a_restore_needs_an_operators_word(void **state) {
     start_all_blank();
     assert_false(does_within(LIFECYCLE_ACTION_REPLAY_BACKUP, 30));
     assert_waits_for("phalanx backup failover");
+    const struct node_lineage *lineage = &lifecycle_status(node.l)->lineage;
+    assert_int_equal(lineage->restoring, NODE_RESTORING_AWAITS_FAILOVER);
+    assert_int_equal(lineage->restoring_id, lost->activity.cluster_id);
     lost->may_fail_over = true;
     assert_true(replays());
+    assert_int_equal(lineage->restoring, NODE_RESTORING_REPLAYS);
+}
+
+static void only_a_full_disk_is_reported_as_one(void **) {
+    given_replay();
+    const struct node_lineage *lineage = &lifecycle_status(node.l)->lineage;
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_BACKUP_REPLAYED,
+                                  .replay = {.problem = "no space", .lacks_space = true}});
+    assert_int_equal(lineage->restoring, NODE_RESTORING_LACKS_SPACE);
+    assert_true(does_within(LIFECYCLE_ACTION_REPLAY_BACKUP, 30));
+    finish_replay("the store says that the disk is full", 0, 0);
+    assert_int_equal(lineage->restoring, NODE_RESTORING_NONE);
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(by_default_a_restore_needs_an_operators_word),
+        TEST(only_a_full_disk_is_reported_as_one),
         TEST(an_automatic_copy_replaces_its_source_unless_that_went_on),
         TEST(of_two_automatic_copies_the_later_one_with_a_base_wins),
         TEST(a_manual_copy_is_a_drill_if_its_source_or_predecessor_lived_on),
