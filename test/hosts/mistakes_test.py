@@ -267,14 +267,15 @@ def a_line_that_systemd_drops_fails_the_unit_but_other_failures_are_retried(stor
 @test
 def an_upgrade_stops_no_node_whose_settings_the_new_version_refuses(story):
     [host] = installed_hosts(story, "previous", count=1)
-    show_pid, upgrade = "systemctl show --value -p MainPID phalanx", "apt install -y --reinstall ./current/phalanx_*.deb"
+    show_pid = "systemctl show --value -p MainPID phalanx"
+    upgrade = "apt install -y --reinstall ./current/phalanx_*.deb"
     bucket = start_bucket(story, host)
     host.run(f"cat >>{SETTINGS}", "".join(f"{name}={value}\n" for name, value in bucket.settings.items()))
     host.run(f"cp {SETTINGS} good.env; systemctl start phalanx")
     put(host, "early")
-    for line, cause in ("ROOT_PASSWORD=of-a-cron-job", "ROOT_PASSWORD"), ("export TICK_MS=100", "systemd ignores this line"):
+    for line, cause in ("ROOT_PASSWORD=of-a-cron-job", "ROOT_PASSWORD"), ("NODE_REGION=$REGION", "expands no"):
         old = host.run(show_pid)
-        said = host.run(f"echo {line} >>{SETTINGS}; ! {upgrade} 2>&1")
+        said = host.run(f"echo '{line}' >>{SETTINGS}; ! {upgrade} 2>&1")
         expect(cause in said and "The old version keeps running" in said, said)
         expect(host.run(show_pid) == old)
         put(host, "refused")

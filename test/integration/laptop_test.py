@@ -170,10 +170,12 @@ def updates_machines_that_are_in_no_cluster_unless_they_replay_the_backup(story)
     message = 'restoring cluster, "restoring":"replaying", phalanx backup failover URL -cluster 00000000000000ab'
     laptop.write(unhealthy="m1\nm2\nm3\nm4\nm5\n", refusal="no quorum")
     for fields, updates in (({"cluster_id": "0" * 16}, 5), ({"cluster_id": "0" * 16, "restoring": "none"}, 5),
-                            ({"cluster_id": "0" * 16, "restoring": "replaying"}, 0), ({"cluster_id": "01"}, 0), ({}, 0)):
+                            ({"cluster_id": "0" * 16, "restoring": "replaying"}, 0), ({"cluster_id": "01"}, 0),
+                            ({}, 0)):
         laptop.write(waiting=json.dumps({"waiting_for": message, **fields}))
         done = laptop.run("app")
-        expect(laptop.read("calls").count("--only-machines") == updates and "--restore" not in done.stderr, fields, done)
+        expect(laptop.read("calls").count("--only-machines") == updates, fields, done)
+        expect("--restore" not in done.stderr, done)
 
 
 @test

@@ -224,8 +224,10 @@ def the_service_does_not_start_with_a_line_that_systemd_misreads(story):
                     b"A=tulip#42\nB='a # b'\nC=\"a \\\" # b\"\nEXPORT=export a\n", b"SEEDS=a,\\\n  b\n",
                     b"A='a\\b'\nB=a\\ b\n",
                     b"A=pa$word#1\nB=\"pa$$word\"\nC=$2a$10$x\nD='${A} `b`'\nE=\\$HOME\nF=\"\\${A}\"\nG=a;b`c$\n",
-                    b"PEERS=A=a:1, B=b:1,\\\n  C=c:1\nSTART_FLAGS=--rejoin --log-level=debug\nA = $3 and a half\nB = QUJD=\n",
-                    "A=Ann's caf\u00e9\nB=[\"a\",\"b\"]\nC=-Xmx1g -Dx=\"y z\"\nD=https://a/b?c=d&e=f\nE=0 3 * * *\n".encode(),
+                    b"PEERS=A=a:1, B=b:1,\\\n  C=c:1\nSTART_FLAGS=--rejoin --log-level=debug\n",
+                    b"A = $3 and a half\nB = QUJD=\n",
+                    "A=Ann's caf\u00e9\nB=[\"a\",\"b\"]\nC=-Xmx1g -Dx=\"y z\"\nD=https://a/b?c=d&e=f\n".encode(),
+                    b"A=0 3 * * *\n",
                     b"#!/bin/sh\nset -o allexport\nA=\nB=''\nC= \nset +a\n",
                     b'TLS_KEY="-----BEGIN KEY-----\nAA/A+==\n-----END KEY-----\n"\n'):
         done = check_as_the_unit(story, content)
