@@ -117,6 +117,8 @@ static enum status tolerate(struct backup_uploader *u, const struct backup_share
     const struct backup_archive *a = u->bases.archive;
     if (!backup__is_fault(status))
         return status;
+    if (backup__confirm(u, seen, status) == STATUS_STALE)
+        return STATUS_STALE;
     log_error("backup has a corrupt object", log_text("problem", a->failure.text));
     struct backup_shared *shared = backup__lock(u);
     for (size_t i = 0; i < a->count; i++)
@@ -188,6 +190,8 @@ static enum status verify(struct backup_uploader *u, const struct backup_shared 
     if (status == STATUS_OK)
         status =
             backup__read_back(a, &done->end, least(seen->shipped_index, u->checks.visible_index));
+    if (backup__is_fault(status))
+        status = backup__confirm(u, seen, status);
     if (backup__is_fault(status)) {
         backup__start_span(u, seen->shipped_index, true);
         failure_print(&a->failure, "%s; a new base follows", a->failure.text);
@@ -268,6 +272,8 @@ static enum status attempt(struct backup_uploader *u, enum backup_upkeep kind, b
         return status;
     *is_listed = false;
     status = upkeep[kind].run(u, &seen);
+    if (status == STATUS_STALE)
+        return status;
     if (status != STATUS_OK)
         failure_print(&task->archive->failure, "%s: %s", upkeep[kind].failure,
                       backup_problem(task->archive));

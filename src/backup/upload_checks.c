@@ -280,8 +280,7 @@ static enum status check_as_leader(struct backup_uploader *u, const struct backu
     if (status != STATUS_OK || !backup__agrees(seen))
         return status;
     status = backup__check_rivals(u, seen);
-    if (status == STATUS_PRECONDITION && !seen->has_position && backup__look(u).leads &&
-        backup__look(u).term == seen->term)
+    if (status == STATUS_PRECONDITION && !seen->has_position)
         record_origin(u, BACKUP_ORIGIN_COPY);
     if (status == STATUS_OK && is_new)
         status = a->keys.count > 0 ? check_key(u) : check_plaintext(a, seen, base != NULL);

@@ -123,6 +123,8 @@ enum status backup__check_rivals(struct backup_uploader *u, const struct backup_
     enum status status = is_void ? STATUS_PRECONDITION : check_claims(u, seen);
     if (status == STATUS_OK)
         status = check_history(u, seen);
+    if (status == STATUS_PRECONDITION || status == STATUS_BUSY)
+        status = backup__confirm(u, seen, status);
     if (status == STATUS_PRECONDITION)
         return FAILURE(&a->failure, status,
                        "the archive has entries that this cluster lacks, as after a copy or a "

@@ -136,7 +136,7 @@ uint64_t backup__lag_ms(const struct backup_uploader *u) {
     return now_ms - since_ms;
 }
 
-/* A leader that has just started cannot know yet how old the archive is. */
+/* A leader that has just started or resumed cannot know yet how old the archive is. */
 bool backup__is_late(const struct backup_uploader *u) {
     return u->shared.leads &&
            least(backup__lag_ms(u), clock_ms() - u->shared.leads_since_ms) > PROMISED_LAG_MS;
@@ -208,8 +208,9 @@ void backup_uploader_report(struct backup_uploader *uploader, struct node_report
     report->backup.url = uploader->config.location.url;
     report->backup.failures_total = shared->failures_total;
     report->backup.gaps_total = shared->gaps_total;
+    const bool knows_lag = !is_told && clock_ms() > shared->leads_since_ms + PROMISED_LAG_MS;
     backup__unlock(uploader);
-    if (!is_told && own->lag_ms > LOGGED_LAG_MS)
+    if (knows_lag && own->lag_ms > LOGGED_LAG_MS)
         log_every(LOG_PAUSE_MS, LOG_LEVEL_WARN, "backup is lagging", log_u64("lag_ms", own->lag_ms),
                   log_text("problem", report->backup.problem));
 }

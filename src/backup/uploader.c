@@ -14,6 +14,9 @@
 #define LAST_BASE_MS 1000
 #define CANCEL_MS 2000
 #define JOIN_POLL_MS 5
+#define CONFIRM_POLL_MS 20
+/* The replica's thread steps several times in a second, unless the process is paused. */
+#define PAUSE_MS 2000
 
 struct backup_shared *backup__lock(struct backup_uploader *u) {
     CHECK(pthread_mutex_lock(&u->mutex) == 0);
@@ -71,6 +74,20 @@ bool backup__wait(struct backup_uploader *u, const struct backup_task *task) {
                    (int)(due_at_ms > now_ms ? least(due_at_ms - now_ms, POLL_MS) : POLL_MS));
     } while (clock_ms() < task->due_at_ms && !u->is_stopping);
     return !u->is_stopping;
+}
+
+enum status backup__confirm(struct backup_uploader *u, const struct backup_shared *seen,
+                            enum status finding) {
+    const uint64_t question = ++backup__lock(u)->question;
+    backup__unlock(u);
+    for (; !u->is_stopping; (void)poll(nullptr, 0, CONFIRM_POLL_MS)) {
+        const struct backup_shared now = backup__look(u);
+        if (!now.leads || now.term != seen->term)
+            break;
+        if (now.confirmed >= question)
+            return finding;
+    }
+    return STATUS_STALE;
 }
 
 void backup__finish(struct backup_uploader *u, struct backup_task *task, enum status status,
@@ -228,6 +245,11 @@ raft_index backup_uploader_step(struct backup_uploader *uploader, const struct b
         shared->leads_since_ms = shared->logged_at_ms = clock_ms();
         uploader->bases.due_at_ms = 0;
     }
+    if (clock_ms() > shared->stepped_at_ms + PAUSE_MS)
+        shared->leads_since_ms = clock_ms();
+    shared->stepped_at_ms = clock_ms();
+    shared->confirmed = step->confirmed;
+    uploader->question = shared->question;
     shared->cluster_id = status->cluster_id;
     if (shared->term != meta->applied_term)
         shared->term_index = meta->applied_index;
@@ -244,6 +266,10 @@ raft_index backup_uploader_step(struct backup_uploader *uploader, const struct b
     raft_index shipped_index = shared->shipped_index;
     backup__unlock(uploader);
     return shipped_index;
+}
+
+uint64_t backup_uploader_question(const struct backup_uploader *uploader) {
+    return uploader->question;
 }
 
 bool backup_uploader_awaits_flush(const struct backup_uploader *uploader) {

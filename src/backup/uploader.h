@@ -39,10 +39,15 @@ struct backup_step {
     const struct node_status *status;
     bool leads;
     const struct node_facts *facts; /* NULL: a cluster without a base must not begin to upload */
+    uint64_t confirmed; /* a quorum has confirmed the leader since this question was returned */
 };
 
 /* Returns the index after which the log is still needed. */
 raft_index backup_uploader_step(struct backup_uploader *uploader, const struct backup_step *step);
+
+/* The number of the uploader's latest question whether this node still leads, as of the last
+ * step. It grows with each new question. */
+uint64_t backup_uploader_question(const struct backup_uploader *uploader);
 
 /* Whether a base waits for the state to be flushed, as of the last step. */
 bool backup_uploader_awaits_flush(const struct backup_uploader *uploader);

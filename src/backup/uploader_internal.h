@@ -48,7 +48,10 @@ struct backup_shared {
     bool leads;
     bool has_leader;
     bool is_only_member;
-    uint64_t leads_since_ms;
+    uint64_t leads_since_ms; /* or since when its process has run without a pause */
+    uint64_t stepped_at_ms;
+    uint64_t question;  /* counts how often backup__confirm() has asked */
+    uint64_t confirmed; /* as in struct backup_step */
     uint64_t leader_heard_at_ms;
     bool has_facts;
     struct node_facts facts;
@@ -138,6 +141,7 @@ struct backup_uploader {
     struct backup_verified verified;
     uint64_t wall_offset_ms;  /* the wall clock minus clock_ms(); for the replica's thread */
     bool awaits_flush;        /* only for the replica's thread */
+    uint64_t question;        /* likewise: the one in `shared`, as of the last step */
     struct failure heartbeat; /* likewise: the error of the last heartbeat */
     atomic_bool is_stopping;
     atomic_bool has_checks_ended;
@@ -162,6 +166,12 @@ bool backup__wait(struct backup_uploader *u, const struct backup_task *task);
 
 /* A bucket may take this long to list a new object, even for the node that wrote it. */
 #define BACKUP_LAG_MS 5000
+
+/* A leader that was paused sees the work of its successor in the archive, which looks like that of
+ * a copy, or like lost objects. So it calls this before it acts on such a finding. Returns
+ * `finding` once a quorum has confirmed that it still leads, and otherwise STATUS_STALE. */
+enum status backup__confirm(struct backup_uploader *u, const struct backup_shared *seen,
+                            enum status finding);
 
 /* Record and log how a task ended. After a failure it pauses for up to `backoff_ms_max`. */
 void backup__finish(struct backup_uploader *u, struct backup_task *task, enum status status,
@@ -194,7 +204,8 @@ enum status backup__check(struct backup_uploader *u, const struct backup_shared 
  * original has proof that the other is the copy, it voids the copy's objects.
  *
  * STATUS_PRECONDITION  this cluster must not upload.
- * STATUS_BUSY          a copy was found, but this cluster keeps uploading. */
+ * STATUS_BUSY          a copy was found, but this cluster keeps uploading.
+ * STATUS_STALE         this node no longer leads, so it cannot tell. */
 enum status backup__check_rivals(struct backup_uploader *u, const struct backup_shared *seen);
 /* Write this cluster's claim, unless the listing has it. */
 enum status backup__claim(struct backup_uploader *u, const struct backup_shared *seen);

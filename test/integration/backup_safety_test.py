@@ -2,6 +2,7 @@
 """The backup under wrong clocks, members that disagree, copied disks and corruption."""
 
 import os
+import re
 import shutil
 import subprocess
 import threading
@@ -55,6 +56,26 @@ def a_clock_that_is_wrong_from_the_start_is_noted(story):
 
 
 # ---- Members
+
+
+@test
+def a_leader_that_was_paused_accuses_nobody(story):
+    """Its successor's messages wait too, so it reads the archive before it hears that it was deposed."""
+    archive = Archive(story)
+    cluster = story.cluster(3, **archive.settings, **STEADY).start()
+    paused = put(cluster.leader(), "before")
+    others = cluster.others(paused)
+    paused.pause()
+    wait_until(lambda: Shell(others[0].address)("put", "key", "first")[0] == 0, 60, "a new leader")
+    put(others[0], "a", "b", "c")
+    for node in others:
+        node.pause()
+    paused.resume()
+    wait_until(lambda: paused.status().leader_id != paused.name, 60, "that it steps down")
+    for node in others:
+        node.resume()
+    wait_until_archived(put(cluster.leader(), "after"))
+    expect(not re.search("cluster lacks|a copy|corrupt|has a gap|is lagging", paused.log()), paused.log())
 
 
 def expect_barred(story, cause, **odd_settings):

@@ -275,6 +275,45 @@ static void the_original_voids_a_copy_once_its_log_contradicts_the_claim(void **
     assert_string_equal(a->shown.problem, "");
 }
 
+/* The successor has inherited the leader's tag, or has claimed one of its own. */
+static void only_a_confirmed_leader_takes_newer_entries_for_those_of_a_copy(void **) {
+    struct backed_up *successor = &backup.clusters[1];
+    start_cluster(2);
+    successor->id = 1;
+    backed_up_fill(successor, 9);
+    for (int has_claim = 0; has_claim < 2; has_claim++) {
+        const uint64_t failures = a->shown.failures_total;
+        world.is_deposed = true;
+        successor->writer = has_claim ? 2 : a->told.writer;
+        const struct backup_object segment = backed_up_segment(successor, 2, 9);
+        if (has_claim)
+            claim(2, 2, 2);
+        run_s(10);
+        assert_string_equal(a->shown.problem, "");
+        assert_int_equal(a->shown.failures_total, failures);
+        world.is_deposed = false;
+        run_s(3);
+        assert_contains(a->shown.problem, has_claim ? "stop the copy" : "this cluster lacks");
+        backup_delete(segment);
+        run_s(10);
+    }
+}
+
+static void a_deposed_leader_reports_nothing_once_it_follows(void **) {
+    struct backed_up *successor = &backup.clusters[1];
+    start_cluster(2);
+    successor->id = 1;
+    successor->writer = a->told.writer;
+    backed_up_fill(successor, 9);
+    world.is_deposed = true;
+    backed_up_segment(successor, 2, 9);
+    run_s(3);
+    world.leader = nullptr;
+    run_s(5);
+    assert_int_equal(a->shown.failures_total, 0);
+    assert_int_equal(backup__read_origin(&a->uploader->checks.origin), BACKUP_ORIGIN_RUNNING);
+}
+
 static void a_listing_omits_a_writer_only_if_an_earlier_one_contradicts_its_claim(void **state) {
     (void)state;
     struct backed_up *later = &backup.clusters[1];
@@ -388,6 +427,8 @@ int main(void) {
         TEST(a_new_url_gets_a_new_archive),
         TEST(a_directory_may_be_moved_when_stopped_but_not_copied_while_running),
         TEST(the_original_voids_a_copy_once_its_log_contradicts_the_claim),
+        TEST(only_a_confirmed_leader_takes_newer_entries_for_those_of_a_copy),
+        TEST(a_deposed_leader_reports_nothing_once_it_follows),
         TEST(a_listing_omits_a_writer_only_if_an_earlier_one_contradicts_its_claim),
         TEST(a_starting_cluster_yields_to_a_claim_that_is_not_in_its_log),
         TEST(a_voided_cluster_stops_uploading_on_all_members),

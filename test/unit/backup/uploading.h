@@ -37,6 +37,7 @@ static struct {
     raft_index flushed_index;
     struct node_facts facts;
     bool lacks_facts;
+    bool is_deposed; /* no quorum confirms the leader */
     bool is_bucket;
     const char *failing;  /* the store fails for object names with this text; NULL: for none */
     const char *unlisted; /* listings omit such names */
@@ -123,11 +124,16 @@ static void step(struct member *m) {
                                        .leader = leader_id(),
                                        .voter_count = (uint32_t)world.count,
                                        .flushed_index = world.flushed_index};
-    const struct backup_step now = {clock_unix_ms(), &meta, &status, m == world.leader,
-                                    world.lacks_facts ? NULL : &world.facts};
+    struct backup_step now = {.began_at_ms = clock_unix_ms(),
+                              .meta = &meta,
+                              .status = &status,
+                              .leads = m == world.leader,
+                              .facts = world.lacks_facts ? NULL : &world.facts};
     meta.applied_term = world.term;
-    if (m->uploader)
-        m->needs_log_after = backup_uploader_step(m->uploader, &now);
+    if (!m->uploader)
+        return;
+    now.confirmed = world.is_deposed ? 0 : backup_uploader_question(m->uploader);
+    m->needs_log_after = backup_uploader_step(m->uploader, &now);
 }
 
 static void exchange_reports(struct member *m) {
