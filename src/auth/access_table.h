@@ -1,20 +1,25 @@
 /* The last reads of each user, in bounded memory. A row may name more keys than were read, but
- * never fewer: to make space, two rows merge into their common prefix. Only a full table drops a
- * row, and it then says that it is complete only since that read.
+ * never fewer, and none outside its user's permissions. To make space, two rows merge into their
+ * common prefix, if the user may read all of it. Only a full table drops a row, and it then says
+ * that it is complete only since that read.
  *
  * Pure: the table has no clock, lock or file. access.c is its shell. */
 #ifndef PHALANX_AUTH_ACCESS_TABLE_H
 #define PHALANX_AUTH_ACCESS_TABLE_H
 
+#include "auth/access_rights.h"
 #include "base/arena.h"
 #include "base/wire.h"
 #include "kv/kv.h"
 #include "node/access_record.h"
 
+/* A user has more only if no two of them can merge. */
 constexpr size_t ACCESS_USER_ROWS_MAX = 64;
 constexpr size_t ACCESS_ROWS_MAX = 16384;
 /* Of all users' names and keys. With it, a record fits the 4 MiB that gRPC clients accept. */
 constexpr size_t ACCESS_NAME_BYTES_MAX = 2 * MIB;
+/* Of a row's `first` and `end`. The end of a permission for one key is a byte longer than it. */
+constexpr size_t ACCESS_BOUND_BYTES_MAX = KEY_BYTES_MAX + 1;
 /* A longer address is truncated. */
 constexpr size_t ACCESS_ADDRESS_BYTES_MAX = 64;
 /* The audit line of a row, or of a user's address, is repeated after this time. */
@@ -40,13 +45,16 @@ struct access_table {
     size_t name_bytes;
     struct access_entry *entries[ACCESS_ROWS_MAX + 1]; /* by user, then by key */
     struct access_visit visits[ACCESS_VISITS_MAX];
+    struct access_rights rights; /* rows of a user who is missing here do not merge */
 };
 
 void access_table_close(struct access_table *table);
 
-/* Sets the row's keys to the key, or the longest prefix, that holds the span. So the pages of a
- * listing share a row. It borrows the span. False: the span has no keys. */
-[[nodiscard]] bool access_row_name(struct access_row *row, const struct kv_span *span);
+/* Sets the keys of a row that has its user: to the key, or the longest prefix, that holds the span.
+ * So the pages of a listing share a row. A prefix is narrowed to the user's permission, or to the
+ * span if that is unknown. It borrows from the span and the table. False: the span has no keys. */
+[[nodiscard]] bool access_row_name(const struct access_table *table, struct access_row *row,
+                                   const struct kv_span *span);
 
 /* Copies a read of a user. Returns whether it needs an audit line; `read` then names the keys of
  * that line, which may be a prefix of its own. */

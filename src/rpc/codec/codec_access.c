@@ -17,6 +17,8 @@ static void map_row(struct rpc__map *m, phalanx_v1_LastRead *message, struct acc
     RPC__MAP_BYTES(LastRead, user, row->user);
     RPC__MAP_BYTES(LastRead, key, row->key);
     RPC__MAP(LastRead, prefix, row->is_prefix);
+    RPC__MAP_BYTES(LastRead, first, row->first);
+    RPC__MAP_BYTES(LastRead, end, row->end);
     RPC__MAP(LastRead, at_ms, row->at_ms);
     RPC__MAP_BYTES(LastRead, address, row->address);
     rpc__map_require(m, row->key.len <= KEY_BYTES_MAX, "key: at most 480 bytes");
@@ -49,6 +51,8 @@ bool rpc__access_decode(struct bytes body, struct arena *memory, struct access_r
         rows[i] = record.rows[i];
         rows[i].user = arena_copy(memory, rows[i].user);
         rows[i].key = arena_copy(memory, rows[i].key);
+        rows[i].first = arena_copy(memory, rows[i].first);
+        rows[i].end = arena_copy(memory, rows[i].end);
         rows[i].address = arena_copy(memory, rows[i].address);
     }
     record.rows = rows;

@@ -7,6 +7,7 @@
 
 struct reading {
     const struct rpc_call *call;
+    bool may_be_denied;
     struct auth_reader reader; /* `from` is null until there is a first span */
     char address[NODE_CLIENT_BYTES_MAX];
 };
@@ -33,23 +34,25 @@ static void note_span(void *context, const struct kv_span *span) {
     struct reading *reading = context;
     if (reading->reader.from == nullptr)
         find_reader(reading);
-    auth_access_note(&reading->reader, span);
+    if (!reading->may_be_denied || !auth_access_is_denied(reading->reader.user, span))
+        auth_access_note(&reading->reader, span);
 }
 
-static void note_request(const struct rpc_call *call, const struct kv_response *response) {
-    struct reading reading = {.call = call};
+static void note_request(const struct rpc_call *call, const struct kv_response *response,
+                         bool may_be_denied) {
+    struct reading reading = {.call = call, .may_be_denied = may_be_denied};
     kv_request_values(&call->request, response, note_span, &reading);
 }
 
 /* Only the response tells which ranges were denied, and it may have come from another node. One
- * that is sent in pieces is judged by its request. */
+ * that is sent in pieces is judged by its request and the user's permissions. */
 static void note_first_pages(struct rpc_call *call, const struct rpc__answer *answer) {
     struct rpc__memory *memory = rpc__memory_new();
     struct kv_response response;
     const bool is_decoded = memory != nullptr && call->reply.data.raw.slice_buffer.length == 0 &&
                             rpc__etcd_client_decode(memory, rpc__slice_bytes(&answer->body), KV_TXN,
                                                     &response) == STATUS_OK;
-    note_request(call, is_decoded ? &response : nullptr);
+    note_request(call, is_decoded ? &response : nullptr, !is_decoded);
     if (memory != nullptr)
         rpc__memory_free(memory);
 }
@@ -83,12 +86,12 @@ void rpc__access_note_answer(struct rpc_call *call, const struct rpc__answer *an
     if (is_ok && request->operation == KV_READ_TXN && request->page_bytes > 0)
         note_first_pages(call, answer);
     else
-        note_request(call, nullptr);
+        note_request(call, nullptr, !is_ok);
 }
 
 void rpc__access_note_inspection(struct rpc_call *call, const struct kv_response *response) {
     CHECK(call->has_request && call->request.operation == KV_INSPECT);
-    note_request(call, response);
+    note_request(call, response, false);
 }
 
 void rpc__access_note_snapshot(struct rpc_call *call) {
