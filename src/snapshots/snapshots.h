@@ -71,7 +71,7 @@ void snapshots_ask(void *snapshots, struct rpc_stream *stream);
 void snapshots_save(void *snapshots, struct replica_snapshot *snapshot);
 
 /* From the loop, instead of snapshots_save(): there is no state yet. */
-void snapshots_refuse(struct replica_snapshot *snapshot);
+void snapshots_refuse(struct replica_snapshot *snapshot, const char *detail);
 
 /* Handler of the RPC server: defragment the state, then answer the call. Any thread. */
 void snapshots_defragment(void *snapshots, struct rpc_call *call);

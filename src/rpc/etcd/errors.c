@@ -2,6 +2,8 @@
  * errors are worth another try and some call for a new login. */
 #include "rpc/etcd/codec.h"
 
+#include "node/node_status.h"
+
 static const struct rpc__error problems[] = {
     [KV_PROBLEM_EMPTY_KEY] = {GRPC_STATUS_INVALID_ARGUMENT, "etcdserver: key is not provided"},
     [KV_PROBLEM_SORT_OPTION] = {GRPC_STATUS_INVALID_ARGUMENT, "etcdserver: invalid sort option"},
@@ -123,7 +125,8 @@ static struct rpc__error error_of(const struct rpc__method *method, enum status 
         return problems[problem];
     if (status == STATUS_NOT_FOUND || status == STATUS_PRECONDITION || status == STATUS_EXISTS)
         return member_error(method, status, detail);
-    if (statuses[status].detail != NULL)
+    const bool is_removed = detail != NULL && strcmp(detail, NODE_REMOVED_TEXT) == 0;
+    if (statuses[status].detail != NULL && !is_removed) /* "no leader" would mislead */
         return statuses[status];
     return (struct rpc__error){rpc__code_of(status), detail != NULL ? detail : status_text(status)};
 }

@@ -155,10 +155,13 @@ class Visitor:
         with urllib.request.urlopen(request, timeout=patient(60)) as response:
             return response.read()
 
-    def gateway(self):
+    def post(self, path, body):
         token = self.call("etcdserverpb.Auth/Authenticate", name=self.user, password="pw").token
         gateway = Json(self.team.story, self.node, tls_context(*self.team.issue_files(self.user)))
-        _, body = gateway.post("/v3/kv/range", {"key": base64.b64encode(self.key).decode()}, token)
+        return gateway.post(path, body, token)[1]
+
+    def gateway(self):
+        body = self.post("/v3/kv/range", {"key": base64.b64encode(self.key).decode()})
         return [base64.b64decode(item["value"]) for item in body["kvs"]]
 
 
