@@ -53,6 +53,13 @@ static void add_account(void *context, const char *kind, struct bytes name, uint
     d->accounts[d->account_count++] = account_of(kind, name, hash);
 }
 
+/* Users come before roles. */
+static int by_label(const void *first, const void *second) {
+    const char *a = ((const struct account *)first)->label;
+    const char *b = ((const struct account *)second)->label;
+    return *a != *b ? *b - *a : strcmp(a, b);
+}
+
 static enum status take_state(struct backup_decisions *d, struct kv_machine *m) {
     const struct kv_auth_status *auth;
     struct bytes list, protections = {0};
@@ -67,7 +74,11 @@ static enum status take_state(struct backup_decisions *d, struct kv_machine *m) 
     if (status == STATUS_OK)
         status = kv_machine_auth(m, &auth);
     d->has_authentication = status == STATUS_OK && auth->is_enabled;
-    return status == STATUS_OK ? kv_load_each_account(m, add_account, d) : status;
+    if (status == STATUS_OK)
+        status = kv_load_each_account(m, add_account, d);
+    if (d->account_count > 0)
+        qsort(d->accounts, d->account_count, sizeof *d->accounts, by_label);
+    return status;
 }
 
 /* An unreadable end of the archive is a usual reason to restore an earlier point, so it only
@@ -151,17 +162,18 @@ static void report(const struct backup_decisions *d, const char *subject, const 
 static void compare_account(void *context, const char *kind, struct bytes name, uint64_t hash) {
     struct backup_decisions *d = context;
     const struct account restored = account_of(kind, name, hash);
-    for (size_t i = 0; i < d->account_count; i++) {
-        if (strcmp(d->accounts[i].label, restored.label) != 0)
-            continue;
-        d->accounts[i].is_restored = true;
-        if (d->accounts[i].hash != hash)
-            report(d, restored.label, "changed",
-                   strcmp(kind, "user") == 0 ? "has its earlier password and roles again"
-                                             : "has its earlier permissions again");
+    struct account *later = d->account_count > 0 ? bsearch(&restored, d->accounts, d->account_count,
+                                                           sizeof restored, by_label)
+                                                 : nullptr;
+    if (later == nullptr) {
+        report(d, restored.label, "deleted", "exists again");
         return;
     }
-    report(d, restored.label, "deleted", "exists again");
+    later->is_restored = true;
+    if (later->hash != hash)
+        report(d, restored.label, "changed",
+               strcmp(kind, "user") == 0 ? "has its earlier password and roles again"
+                                         : "has its earlier permissions again");
 }
 
 static enum status report_accounts(struct backup_decisions *d, struct kv_machine *m) {
@@ -179,24 +191,10 @@ static enum status report_accounts(struct backup_decisions *d, struct kv_machine
     return status;
 }
 
-static enum status carry_revocations(const struct backup_decisions *d, struct bytes list,
-                                     struct store_restore *restore) {
-    struct wire_reader r = wire_reader_of(list);
-    enum status status = STATUS_OK;
-    while (status == STATUS_OK && r.len > 0 && !r.has_failed) {
-        const struct revocation revocation = revocation_get(&r);
-        const struct account owner = account_of("a certificate of", revocation.user, 0);
-        enum status added = kv_load_revocation(store_restore_machine(restore), &revocation);
-        if (added == STATUS_EXISTS)
-            continue;
-        status = added;
-        bool is_full = status == STATUS_PRECONDITION;
-        report(d, owner.label, "revoked",
-               is_full ? "is valid again, because the revocation list is full" : "stays revoked");
-        if (status == STATUS_OK || is_full)
-            status = store_restore_make_room(restore);
-    }
-    return status;
+static void report_revocation(void *decisions, const struct revocation *revocation, bool is_kept) {
+    const struct account owner = account_of("a certificate of", revocation->user, 0);
+    report(decisions, owner.label, "revoked",
+           is_kept ? "stays revoked" : "is valid again, because the revocation list is full");
 }
 
 enum status backup_decisions_apply(struct backup_archive *archive,
@@ -205,8 +203,10 @@ enum status backup_decisions_apply(struct backup_archive *archive,
     enum status status = STATUS_OK;
     for (struct backup_decisions *d = decisions; d && status == STATUS_OK; d = d->next) {
         d->archive = archive;
-        for (size_t i = 0; status == STATUS_OK && i < REVOCATION_LISTS; i++)
-            status = carry_revocations(d, d->revocations[i], restore);
+        status = kv_load_revocations(store_restore_machine(restore), d->revocations,
+                                     report_revocation, d);
+        if (status == STATUS_OK)
+            status = store_restore_make_room(restore);
         if (status == STATUS_OK && d->protections != 0)
             status = kv_load_setting(store_restore_machine(restore), PROTECTIONS_SETTING,
                                      bytes_of(&d->protections, 1));

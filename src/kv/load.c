@@ -4,7 +4,6 @@
 #include "kv/auth.h"
 #include "kv/compaction.h"
 #include "kv/lease.h"
-#include "node/revocations.h"
 
 #include <stdlib.h>
 
@@ -197,27 +196,6 @@ static enum status run_setting(struct kv_machine *m, const struct kv_request *re
 enum status kv_load_setting(struct kv_machine *m, const char *name, struct bytes value) {
     const struct kv_request request = setting_request(name, value);
     return run_setting(m, &request);
-}
-
-enum status kv_load_revocation(struct kv_machine *m, const struct revocation *revocation) {
-    const size_t numbers[] = {0, revocations_page_of(revocation->user, revocation->serial)};
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
-        struct bytes list;
-        enum status status = kv_machine_revocations(m, numbers[i], &list);
-        if (status != STATUS_OK || revocations_have(list, revocation))
-            return status == STATUS_OK ? STATUS_EXISTS : status;
-    }
-    uint8_t value[REVOCATION_BYTES_MAX];
-    struct wire_writer w = wire_writer_of(value, sizeof value);
-    revocation_put(&w, revocation);
-    struct kv_request request = setting_request(REVOCATIONS_SETTING, bytes_of(value, w.len));
-    struct arena memory = {0};
-    enum status status =
-        w.has_failed ? STATUS_CORRUPT : kv_machine_place_revocation(m, 0, &memory, &request);
-    if (status == STATUS_OK)
-        status = run_setting(m, &request);
-    arena_close(&memory);
-    return status;
 }
 
 /* u8 format 1, u8 has a request ID, u64 logged time, [u64 client, u64 sequence], u32 1,

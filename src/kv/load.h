@@ -8,6 +8,7 @@
 #define PHALANX_KV_LOAD_H
 
 #include "kv/kv.h"
+#include "node/revocations.h"
 
 /* Leaves half of the range of a revision for writes. */
 #define KV_LOAD_REVISION_MAX (INT64_MAX / 2)
@@ -52,10 +53,10 @@ enum status kv_load_each_account(struct kv_machine *m, kv_account_visit *visit, 
 /* kv_load_run() for a KV_SETTING. Also returns the status with which the machine refuses it. */
 enum status kv_load_setting(struct kv_machine *m, const char *name, struct bytes value);
 
-/* Adds a revocation (node/revocations.h). STATUS_EXISTS: the state has it already.
- * STATUS_PRECONDITION: its list is full. */
-struct revocation;
-enum status kv_load_revocation(struct kv_machine *m, const struct revocation *revocation);
+/* revocations_merge() into the state's lists. STATUS_CORRUPT: a list is malformed. */
+enum status kv_load_revocations(struct kv_machine *m,
+                                const struct bytes added[static REVOCATION_LISTS],
+                                revocation_visit *visit, void *context);
 
 /* Run a write that kv_request_check() accepts, without advancing the applied index or the logged
  * time. */

@@ -126,6 +126,26 @@ enum status kv_machine_place_revocation(struct kv_machine *m, uint64_t now_ms, s
     return status;
 }
 
+enum status kv_load_revocations(struct kv_machine *m,
+                                const struct bytes added[static REVOCATION_LISTS],
+                                revocation_visit *visit, void *context) {
+    struct arena memory = {};
+    struct bytes old[REVOCATION_LISTS] = {}, lists[REVOCATION_LISTS];
+    enum status status = STATUS_OK;
+    for (size_t i = 0; status == STATUS_OK && i < REVOCATION_LISTS; i++) {
+        status = kv_machine_revocations(m, i, &old[i]);
+        lists[i] = old[i] = arena_keep(&memory, old[i]);
+    }
+    if (status == STATUS_OK && !revocations_merge(lists, added, &memory, visit, context))
+        status = STATUS_CORRUPT;
+    uint8_t name[REVOCATIONS_NAME_BYTES];
+    for (size_t i = 0; status == STATUS_OK && i < REVOCATION_LISTS; i++)
+        if (lists[i].data != old[i].data)
+            status = put(m, revocations_name(i, name), lists[i], m->meta.applied_index + 1);
+    arena_close(&memory);
+    return status;
+}
+
 static enum status add_revocation(struct kv_machine *m, struct bytes change, raft_index index,
                                   struct kv_response *response) {
     struct bytes list;

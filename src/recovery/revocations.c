@@ -34,28 +34,27 @@ static enum status replay(const char *path, bool accepts_loss, struct store_rest
 
 /* The old data of members may differ. The rank grows with each further revocation and with each
  * later cutoff, so the member that was furthest ahead provides the state of the new cluster. */
-static enum status add(struct transfer *t, const struct revocation *revocation) {
-    enum status status = kv_load_revocation(store_restore_machine(t->restore), revocation);
-    t->lost_count += status == STATUS_PRECONDITION;
-    if (status != STATUS_OK)
-        return status == STATUS_EXISTS || status == STATUS_PRECONDITION ? STATUS_OK : status;
-    t->kept_count++;
-    store_restore_add_rank(t->restore,
-                           revocation->serial.len > 0 ? 1 : revocation->issued_until_ms);
-    return store_restore_make_room(t->restore);
+static void count(void *context, const struct revocation *revocation, bool is_kept) {
+    struct transfer *t = context;
+    t->kept_count += is_kept;
+    t->lost_count += !is_kept;
+    if (is_kept)
+        store_restore_add_rank(t->restore,
+                               revocation->serial.len > 0 ? 1 : revocation->issued_until_ms);
 }
 
 static enum status add_all(struct transfer *t, struct kv_machine *old) {
+    struct arena memory = {};
+    struct bytes lists[REVOCATION_LISTS] = {};
     enum status status = STATUS_OK;
     for (size_t number = 0; status == STATUS_OK && number < REVOCATION_LISTS; number++) {
-        struct bytes list;
-        status = kv_machine_revocations(old, number, &list);
-        for (struct wire_reader r = wire_reader_of(list); status == STATUS_OK && r.len > 0;) {
-            const struct revocation revocation = revocation_get(&r);
-            status = r.has_failed ? STATUS_CORRUPT : add(t, &revocation);
-        }
+        status = kv_machine_revocations(old, number, &lists[number]);
+        lists[number] = arena_keep(&memory, lists[number]);
     }
-    return status;
+    if (status == STATUS_OK)
+        status = kv_load_revocations(store_restore_machine(t->restore), lists, count, t);
+    arena_close(&memory);
+    return status == STATUS_OK ? store_restore_make_room(t->restore) : status;
 }
 
 static bool is_source(const struct recovery_sources *sources, const char *path) {
