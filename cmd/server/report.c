@@ -374,7 +374,8 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     struct node_member *self = add_member(report, s->summary.identity.id, status->name);
     self->is_self = true;
     self->is_connected = true;
-    self->is_voter = is_voter(s, raft_configuration_find(members, self->identity));
+    self->is_voter = !status->lineage.is_removed &&
+                     is_voter(s, raft_configuration_find(members, self->identity));
     self->trip_us = NODE_UNKNOWN;
     self->digest = before;
     snprintf(self->address, sizeof self->address, "%s", s->address);

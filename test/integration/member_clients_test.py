@@ -52,7 +52,7 @@ def a_removed_member_holds_no_request(story):
     try:
         expect(False, bulk.watch(story, follower).next())
     except CallFailed as failed:
-        expect(failed.code.name == "UNAVAILABLE", failed)
+        expect(failed.code.name == "UNAVAILABLE" and "removed" in failed.detail, failed)
     membership.admit(follower, lambda: other)
     follower.put("key", "again")
     expect(bulk.watch(story, follower, "key", "", start_revision=1).next().events)

@@ -26,7 +26,7 @@ STALE_READS = {
 # An observer waits for a leader without a response, and a secure node's debug port has no data.
 READS = {**{name: path.read for name, path in PATHS.items() if name not in ("observe", "debug port", "gateway")},
          **{f"names by {name}": read for name, read in NAMES_ONLY.items()}, **STALE_READS}
-WITHOUT_CAUSE = [name for name in READS if any(word in name for word in ("watch", "dashboard", "tree", "search"))]
+WITHOUT_CAUSE = ("the dashboard's keys",)
 
 
 def start_team(story):
