@@ -10,7 +10,7 @@ from support.background import Background
 from support.hosts import PATIENT, Hosts
 from support.mirrors import files_in, write
 from support.reports import Reports
-from support.shell import ERROR, OK, USAGE, Shell, run
+from support.shell import ERROR, OK, PRECONDITION, USAGE, Shell, run
 from support.story import wait_until
 from support.team import Team
 
@@ -132,6 +132,37 @@ def a_repeated_job_is_a_new_attempt(story):
         said = ends(ci, OK, *job, stdin=stdin)
         expect("update\t" in said and "replaced" not in said, said)
         expect(ends(ci, OK, *job, stdin=stdin).startswith("no changes"))
+
+
+@test
+def a_repeated_job_is_a_new_attempt_once_a_mirror_has_recovered(story):
+    hosts, down = Hosts(story), story.directory / "down"
+    for hook, color in ("-check", "green"), ("-exec", "yellow"):
+        name = hook[1:]
+        hosts.launch(name, "mirror", "shop/prod", name, "-report", "-rolling", "-hostname", name, hook, f"[ ! -e {down} ]")
+        hosts.wait_for("loaded")
+        job = "push", "-", "shop/prod"
+        down.touch()
+        expect("is not taken back" in ends(hosts.sh, ERROR, *job, stdin=f"COLOR={color}".encode()))
+        said = ends(hosts.sh, ERROR, *job, stdin=f"COLOR={color}".encode())
+        expect(said.startswith("no changes") and "also lack" not in said, said)
+        down.unlink()
+        wait_until(lambda name=name: hosts.reports()[name].get("good_revision"), 90, "the recovery")
+        ends(hosts.sh, OK, *job, stdin=f"COLOR={color}".encode())
+        hosts.stop(name)
+
+
+@test
+def a_take_back_neither_protects_a_key_nor_makes_a_source_newer(story):
+    team, hosts = secure_hosts(story)
+    ann, bob = (team.invite(name, "-write", "shop") for name in ("ann", "bob"))
+    start(hosts, "a")
+    ann.ok("cp", "shop/prod", "shop/copy")
+    write(bob, "put shop/copy/COLOR hotfix")
+    write(ann, "put shop/staging/COLOR red")
+    expect(TAKEN_BACK in ends(ann, ERROR, "cp", "shop/staging", "shop/prod"))
+    bob.ok("cp", "shop/staging", "shop/prod", "-dry-run")
+    expect(ann("cp", "shop/prod", "shop/copy")[0] == PRECONDITION and ann.ok("get", "shop/copy/COLOR") == b"hotfix")
 
 
 @test

@@ -193,6 +193,22 @@ def a_change_that_its_author_has_undone_protects_nothing(story):
 
 
 @test
+def a_promotion_that_its_author_has_rolled_back_stays_rolled_back(story):
+    ann, bob = invite_writers(Team(story), "ann", "bob")
+    promote = "cp", "app/staging", "app/prod"
+    write(ann, "put app/prod/RELEASE v2", "put app/staging/RELEASE v3")
+    ann.ok(*promote)
+    write(ann, "put app/prod/RELEASE v2")
+    expect(bob(*promote)[0] == PRECONDITION and bob.ok("get", "app/prod/RELEASE") == b"v2")
+
+    story.say("a trial by hand that the source has adopted since is no rollback")
+    write(ann, "put app/prod/RELEASE v4")
+    write(bob, "put app/staging/RELEASE v4")
+    write(ann, "put app/prod/RELEASE v2")
+    bob.ok(*promote)
+
+
+@test
 def cp_passes_if_the_key_in_its_source_is_newer(story):
     team = Team(story)
     ann, cleo = invite_writers(team, "ann", "cleo")

@@ -3,8 +3,8 @@
  *
  * A write reverts if it gives its key a state that the key had before one of the changes that other
  * users have made since this user's last. That state is a value, or the key's absence. A change
- * that its author has undone at once does not count, and neither does one that is older than the
- * key in the source of a `cp`. */
+ * that its author has undone at once does not count, unless that has rolled a promotion back.
+ * Neither does one that is older than the key in the source of a `cp`. */
 #ifndef PHALANX_CLI_PUSH_REVERTS_H
 #define PHALANX_CLI_PUSH_REVERTS_H
 

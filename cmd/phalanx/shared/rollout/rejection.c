@@ -67,16 +67,22 @@ struct search {
     bool has_failed; /* to read some of the history */
 };
 
-/* A command that takes several revisions does not know which they are. */
-static bool is_own(const struct rollout *r, int64_t revision) {
-    return r->is_one_write ? revision == r->change.revision
-                           : revision > r->start_revision && revision <= r->change.revision;
+/* A command that takes several revisions does not know which they are. One that repeats a write
+ * stands for the earlier changes of its keys. */
+static bool is_own(const struct rollout *r, const struct kv_listed_change *change) {
+    const struct cli_place *place = &r->change.place;
+    if (r->is_repeat && cli_place_has(place, change->key) &&
+        cli_folder_item_named(r->source, cli_place_name(place, change->key)) != nullptr)
+        return true;
+    return r->is_one_write
+               ? change->revision == r->change.revision
+               : change->revision > r->start_revision && change->revision <= r->change.revision;
 }
 
 static bool is_other_change(const struct rollout *r, const struct mirror_host *host,
                             const struct kv_listed_change *change) {
     struct cli_place key;
-    return !is_own(r, change->revision) && cli_place_init(&key, change->key, true) &&
+    return !is_own(r, change) && cli_place_init(&key, change->key, true) &&
            rollout_reach(&key, host) == ROLLOUT_REACHED;
 }
 

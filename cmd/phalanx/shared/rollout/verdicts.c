@@ -2,6 +2,7 @@
 
 #include "base/failure.h"
 #include "base/prefix.h"
+#include "phalanx/client/messages.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
@@ -247,6 +248,16 @@ void rollout_explain_stay(const struct rollout *r, const char *reason) {
               r->change.revision, reason);
 }
 
+static void name_hosts_that_have_left(const struct rollout *r) {
+    for (size_t i = 0; i < r->all->count; i++) {
+        const struct mirror_host *host = r->all->hosts[i];
+        if (rollout_reach(&r->change.place, host) == ROLLOUT_REACHED &&
+            rollout_has_left_early(&r->change, host))
+            cli_error("%s: the host %s has left before its turn, and has not tried the change",
+                      r->command, cli_quote_key(host->name).text);
+    }
+}
+
 enum cli_exit rollout_conclude(const struct rollout *r, const struct mirror_tally *tally) {
     const struct cli_flags *flags = r->flags;
     const char *path = r->change.place.path;
@@ -255,6 +266,7 @@ enum cli_exit rollout_conclude(const struct rollout *r, const struct mirror_tall
     char stored_but[64];
     (void)snprintf(stored_but, sizeof stored_but, "%s: the keys are %s, but", r->command,
                    r->is_delete ? "deleted" : "stored");
+    name_hosts_that_have_left(r);
     if (outcome == ROLLOUT_LOADED) {
         if (may_lack_a_mirror(r, tally, stored_but))
             return CLI_EXIT_ERROR;
