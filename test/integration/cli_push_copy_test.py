@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """`push` honors .gitignore in a checkout that was copied without its repository."""
 
-import os
 import subprocess
 
 from support import expect, main, test
@@ -52,37 +51,38 @@ def accepts_a_folder_that_is_ignored_as_a_whole(story):
         sh.fails(ERROR, "push", str(copy / name), "app", says=[f"{secret} is ignored by git"])
 
 
-@test
-def accepts_an_archive_even_with_a_committed_file_that_a_rule_matches(story):
-    sh, copy = start(story)
-    checkout = story.directory / "checkout"
-    write(checkout, {".gitignore": "*.env\n", "conf/a": "1", "conf/example.env": "1"})
+def commit(checkout, files):
+    write(checkout, files)
     for words in ["init", "-q"], ["add", "-f", "."], ["commit", "-qm", "Add"]:
         git(checkout, *words)
-    copy.mkdir()
-    subprocess.run(["tar", "-x", "-C", copy], input=git(checkout, "archive", "HEAD"), check=True)
-    for folder in copy, copy / "conf":
-        sh.ok("push", str(folder), folder.name)
 
-    write(copy, {"conf/prod.env": "secret"})
-    sh.fails(ERROR, "push", str(copy), "app", says=["prod.env is ignored by git"])
-    for path in copy.rglob("*"):  # as in a reproducible image
-        os.utime(path, (1, 1))
-    sh.fails(ERROR, "push", str(copy), "app", says=["prod.env is ignored by git"])
+
+def extract(archive, folder):
+    folder.mkdir(exist_ok=True)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
 
 
 @test
-def an_image_does_not_pass_for_an_archive(story):
-    """Its layers have whole seconds, and a pipeline may write the secret in the second of the checkout."""
-    sh, image = start(story)
-    write(image, {"app/.gitignore": "*.env\n", "app/conf/a": "1", "app/conf/prod.env": "secret"})
-    for path in image.rglob("*"):
-        os.utime(path, (1_700_000_000, 1_700_000_000))
-    os.utime(image, (1_700_000_005, 1_700_000_005))
-    for folder in "app", "app/conf":
-        sh.fails(ERROR, "push", str(image / folder), "app", says=["prod.env is ignored by git"])
-    os.utime(image, (1_700_000_005.5, 1_700_000_005.5))  # as if tar had made `app` here
-    sh.ok("push", str(image / "app"), "app")
+def refuses_a_secret_that_tar_has_copied_with_the_time_of_the_other_files(story):
+    """A job writes the secret in the second of its clone, and tar keeps whole seconds."""
+    sh, copy = start(story)
+    checkout = story.directory / "checkout"
+    commit(checkout, {".gitignore": "*.env\n", "conf/a": "1"})
+    write(checkout, {"conf/prod.env": "secret"})
+    extract(subprocess.check_output(["tar", "-c", "--mtime=@1700000000", ".gitignore", "conf"], cwd=checkout), copy)
+    sh.fails(ERROR, "push", str(copy / "conf"), "app", says=["prod.env is ignored by git"])
+    sh.fails(NOT_FOUND, "export", "app")
+
+
+@test
+def an_archive_needs_the_flag_only_for_a_committed_file_that_a_rule_matches(story):
+    sh, copy = start(story)
+    checkout = story.directory / "checkout"
+    commit(checkout, {".gitignore": "*.env\n", "conf/a": "1", "examples/shop.env": "1"})
+    extract(git(checkout, "archive", "HEAD"), copy)
+    sh.ok("push", str(copy / "conf"), "conf")
+    sh.fails(ERROR, "push", str(copy / "examples"), "examples", says=["shop.env is ignored by git", "-include-private"])
+    sh.ok("push", str(copy / "examples"), "examples", "-include-private")
 
 
 @test

@@ -10,7 +10,7 @@
  *
  * False: a line on stderr says what is unreadable. Without `includes_private`, it also fails for a
  * file that fewer users may read than the directory, and for one that git ignores. Outside
- * of a repository, the .gitignore files decide, unless the files come from `git archive`. */
+ * of a repository, the .gitignore files decide. */
 MUST_USE bool push_files_read(const char *path, bool includes_private, struct cli_folder *folder);
 
 /* Whether the item was omitted as an empty directory that may be a git submodule. */
