@@ -4,9 +4,9 @@
 
 #include "phalanx/shared/folder/folder.h"
 
-/* Adds the items in no order. Follows symbolic links that stay inside the directory. `.git` and a
- * mirror's own files are ignored. A special file, an empty submodule or a bad link becomes an item
- * with an omission, and is named on stderr.
+/* Adds the items in no order. Follows symbolic links that stay inside the directory. `.git`, and
+ * the own files of a mirror or a Kubernetes volume, are ignored. A special file, an empty submodule
+ * or a bad link becomes an item with an omission, and is named on stderr.
  *
  * False: a line on stderr says what is unreadable. Without `includes_private`, it also fails for a
  * file that fewer users may read than the directory, and for one that git ignores. Outside
