@@ -2,6 +2,7 @@
 
 #include "base/prefix.h"
 #include "base/text.h"
+#include "os/home_directory.h"
 #include "phalanx/commands.h"
 #include "phalanx/complete/remote.h"
 #include "phalanx/shared/context_file.h"
@@ -199,11 +200,11 @@ static void add_arguments(struct cli_offers *offers, struct line *line) {
 
 /* Expands the beginning of a word such as ~/ca.pem, $ADDRESS or ${CERTS}/ca.pem. */
 static const char *expand(struct cli_offers *offers, const char *word) {
-    char name[64] = "HOME";
+    char name[64] = "", home[PATH_MAX];
     int len = word[0] == '~' && word[1] == '/';
     if (len == 0 && sscanf(word, "${%63[A-Za-z0-9_]}%n", name, &len) != 1)
         (void)sscanf(word, "$%63[A-Za-z0-9_]%n", name, &len); /* without a match, `len` stays 0 */
-    const char *value = len > 0 ? getenv(name) : NULL;
+    const char *value = len == 0 ? NULL : word[0] == '~' ? home_directory(home) : getenv(name);
     if (value == NULL)
         return word;
     size_t size = strlen(value) + strlen(word) + 1;
