@@ -7,8 +7,10 @@ import subprocess
 
 from support import expect, keyed, main, test
 from support.cluster import TIMINGS
+from support.crowd import ROOT_LOGIN, add_users
+from support.metered_link import MeteredLink
 from support.network import Network, enter
-from support.proto import etcd_auth
+from support.proto import cluster, etcd_auth
 from support.shell import ERROR, NOT_FOUND, OK, PRECONDITION, USAGE, Shell
 from support.story import CLI, wait_until
 from support.team import Person, Team
@@ -185,6 +187,34 @@ def a_deleted_guest_takes_its_role_along_unless_others_need_it(story):
                  "role add ci", "user add ci -no-password", "user grant ci ci", "user delete ci"):
         root.ok(*step.split())
     expect(root.ok("role", "list") == b"ci\nshared\n", "a role that was made by hand stays too")
+
+
+@test
+def the_reads_of_many_users_or_roles_share_their_round_trips(story):
+    """The link cannot count calls over TLS, so the invitations are recorded without `invite`."""
+    server = story.server(BCRYPT_COST=4).start()
+    add_users(server, 60)
+    sh = Shell(server.address)
+    sh.ok("auth", "disable", *ROOT_LOGIN)
+    sh.ok("user", "add", "zoe:pw")
+    for role in range(1, 60):
+        server.client().call("etcdserverpb.Auth/UserGrantRole",
+                             etcd_auth.AuthUserGrantRoleRequest(user="zoe", role=str(role)),
+                             etcd_auth.AuthUserGrantRoleResponse)
+    for name in b"0", b"1":
+        server.client().call("phalanx.v1.ClusterService/SetInvitation",
+                             cluster.SetInvitationRequest(user=name, serial="01", expires_at_s=2**32),
+                             cluster.SetInvitationResponse)
+    sh.ok("auth", "enable")
+
+    link = MeteredLink(server.address, round_trip_ms=100)
+    story.at_end(link.end)
+    for command, login in ("user delete 0", "root:pw"), ("user delete 1", "root:pw"), ("whoami", "zoe:pw"):
+        link.reset()
+        out = Shell(link.address).ok(*command.split(), "-user", login, "-timeout", "60s")
+        expect(link.open_calls_max >= 10, command, link.open_calls_max)
+    expect(out.count(b"keys that begin with app/") == 59, out)
+    expect({b"0", b"1"} & set(sh.ok("role", "list", *ROOT_LOGIN).split()) == {b"1"}, "zoe has the role 1")
 
 
 @test

@@ -20,9 +20,9 @@ struct cli_grants {
 enum cli_exit cli_grants_read(struct cli_grants *grants, struct cli_caller *caller,
                               const char *command, struct bytes user);
 
-/* Adds the permissions of an existing role. */
-enum cli_exit cli_grants_read_role(struct cli_grants *grants, struct cli_caller *caller,
-                                   const char *command, struct bytes role);
+/* Adds the permissions of the roles of these names, other than root. */
+enum cli_exit cli_grants_read_roles(struct cli_grants *grants, struct cli_caller *caller,
+                                    const char *command, const struct bytes *names, size_t count);
 
 /* Finds a user other than `user` who has the role. `ret_holder` is empty if there is none. */
 enum cli_exit cli_grants_find_other_holder(struct cli_caller *caller, const char *command,
