@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A .env file is the way in and out: `push FILE`, `export -o env`, and contexts. The unit test has the syntax."""
+"""Files of variables lead in and out: `push FILE`, `export -o env`, and contexts. The unit test has the syntax."""
 
 import json
 import os
@@ -28,7 +28,7 @@ PEM = "-----BEGIN KEY-----\nAAAA==\n-----END KEY-----\n"
 # Each character in each place, apart from those that no spelling can hold there.
 AWKWARD = {f"V{number}": value for number, value in enumerate(
     [PEM, "it's\n# two", "`touch x` $(touch x)", "a;touch x", "é", "C:\\dir", "/bin:~/bin", '{"a": "b\\n"}',
-     '{\n"a": 1\n}',
+     '{\n"a": 1\n}', '["a","b"]', "rock'n'roll", "pa$!", "~1", "a;b=1",
      *(form.format(c) for c in string.punctuation.replace("\\", " \t") for form in ("{}", "{}a", "a{}", "a{}b"))])}
 
 
@@ -84,11 +84,70 @@ def all_lines_that_node_or_a_shell_reads_otherwise_are_listed(story):
     status, _, err = sh("push", str(file), "shop")
     listed = [number for number in range(1, 6) if b"line %d: " % number in err]
     expect((status, listed) == (ERROR, [1, 3, 4]) and b"tulip" not in err and b"-as-is" in err, err)
+    expect(err.count(b"push its JSON") == 1, err)
     sh.fails(NOT_FOUND, "export", "shop")
     file.write_text("SECRET='tulip#42'\nNAME=My Shop\nspring_datasource_url=tulip\nNOW='$(tulip)'\nURL=db?a=1&b=2\n")
     sh.ok("push", str(file), "shop")
     expect(stored(sh, "shop")["SECRET"] == "tulip#42")
     expect(b"-as-is" not in sh("push", "-", "shop", stdin=b"A=a#b\nB=$b\n")[2], "the flag would not help")
+
+
+@test
+def a_line_is_doubtful_only_if_its_author_may_have_meant_a_shell(story):
+    sh, _ = start(story)
+    values = {"CORS_ORIGINS": '["http://localhost:3000","https://shop.example"]', "NAME": "Ann's shop",
+              "JAVA_FLAGS": '-Xmx1g -Dx="y z"', "DIR": r"C:\shop\data", "DB": "Server=db;Database=shop"}
+    sh.ok("push", "-", "shop", stdin="".join(f"{name}={value}\n" for name, value in values.items()).encode())
+    sh.ok("push", "-", "copy", stdin=sh.ok("export", "shop", "-o", "env"))
+    expect(stored(sh, "shop") == stored(sh, "copy") == values)
+    sh.fails(ERROR, "push", "-", "shop", stdin=rb"NAME=My\ Shop", says=["line 1: a shell removes", "JSON"])
+
+
+@test
+def flat_json_becomes_the_same_keys_however_it_was_saved(story):
+    sh, _ = start(story)
+    values = VALUES | AWKWARD | {"NO_SPELLING": "it's \"${A}\" `b`\r\n\\", "SMILE": "\U0001f600"}
+    file = story.directory / "secrets.JSON"
+    file.write_text(json.dumps(values))
+    expect(sh.json("push", str(file), "shop")["revision"] == 2 and stored(sh, "shop") == values)
+    windows = (json.dumps(values, indent="\t", ensure_ascii=False) + "\n").replace("\n", "\r\n")
+    for content in windows.encode(), windows.encode("utf-8-sig"), windows.encode("utf-16"):
+        file.write_bytes(content)
+        expect(sh.ok("push", str(file), "shop") == sh.ok("push", "-", "shop", stdin=content) == b"no changes\n")
+    sh.ok("push", "-", "shop", "-delete", stdin=b'{"PORT": 80, "VERSION": 1.10, "DEBUG": true}')
+    expect(stored(sh, "shop") == {"PORT": "80", "VERSION": "1.10", "DEBUG": "true"})
+
+
+@test
+def refused_json_changes_nothing_and_shows_nothing_of_the_file(story):
+    sh, _ = start(story)
+    sh.ok("put", "shop/A", "1")
+    for text in b'{"A": "tulip", "B": tulip}', b'{"A": "tulip", "A": "rose"}', b'{"A": "tulip", "data": {"B": "1"}}':
+        status, out, err = sh("push", "-", "shop", "-delete", "-as-is", stdin=text)
+        expect((status, out) == (ERROR, b"") and b"line 1: field 2: " in err and b"tulip" not in err, text, err)
+    sh.fails(ERROR, "push", "-", "shop", "-delete", stdin=b"{}", says=["sets no variable"])
+    sh.fails(ERROR, "push", "-", "shop", stdin=b'{"db-password": "1"}', says=["hyphen", "-as-is"])
+    expect(stored(sh, "shop") == {"A": "1"})
+    sh.ok("push", "-", "shop", "-as-is", stdin=b'{"db-password": "1"}')
+    expect(stored(sh, "shop") == {"A": "1", "db-password": "1"})
+
+
+@test
+def a_programs_own_json_file_stays_one_key(story):
+    sh, _ = start(story)
+    file = story.directory / "conf/app.json"
+    file.parent.mkdir()
+    file.write_text('{"A": "1"}')
+    sh.ok("push", str(file.parent), "conf")
+    expect(stored(sh, "conf") == {"app.json": '{"A": "1"}'})
+    for text in '{"log": {"level": 1}}', "[1]", "A=1":
+        file.write_text(text)
+        status, _, err = sh("push", str(file), "conf", "-delete", "-addr", sh.address)
+        expect(status == ERROR and b"JSON" in err, err)
+        run_advice(story, err.decode().split("`")[-2])
+        expect(stored(sh, "conf") == {"app.json": text})
+    sh.ok("push", str(file.rename(file.with_name("env.json"))), "shop")
+    expect(stored(sh, "shop") == {"A": "1"})
 
 
 @test
@@ -202,9 +261,10 @@ def check_lists_the_names_that_differ_and_writes_nothing(story):
 @test
 def import_names_the_command_that_reads_it(story):
     sh, _ = start(story)
-    for text in FILE, "A=1\n":
+    for text in FILE, "A=1\n", json.dumps(VALUES), json.dumps(VALUES, indent="\t"):
         sh.fails(ERROR, "import", stdin=text.encode(), says=["`phalanx push FILE PREFIX`"])
     expect(sh.ok("import", stdin=b"A=1\tvalue\n") == b"1 keys\n")
+    expect(sh.ok("import", stdin=b'{"key": "A", "value": "1"}') == b"1 keys\n")
 
 
 @test

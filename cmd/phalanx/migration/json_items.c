@@ -242,7 +242,8 @@ static bool put_item(struct reader *r, struct json_object *item, enum dialect di
             fail(r, "the export has failed");
         else
             fail(r, "an item must have a \"key\" and a \"value\", as `phalanx export -o json` "
-                    "writes them");
+                    "writes them. To store an object of names and values, use `phalanx push "
+                    "FILE PREFIX`");
     }
     free((void *)taken.key.data);
     free((void *)taken.value.data);

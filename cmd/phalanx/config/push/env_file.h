@@ -1,4 +1,4 @@
-/* Reads the variables of a .env file, as the folder that `phalanx push` writes. */
+/* Reads the variables of a .env or JSON file, as the folder that `phalanx push` writes. */
 #ifndef PHALANX_CLI_PUSH_ENV_FILE_H
 #define PHALANX_CLI_PUSH_ENV_FILE_H
 
@@ -9,7 +9,7 @@ bool push_is_env_file(const char *path);
 
 /* Adds the items in no order, and warns of those that `phalanx env` would refuse. False: stderr
  * says why the file is refused, as it is if it sets no variable, or is a regular file that is not
- * named like a .env file. */
+ * named like one of those. */
 [[nodiscard]] bool push_env_file_read(const char *path, const struct cli_flags *flags,
                                       const struct cli_place *target, struct cli_folder *folder);
 

@@ -1,8 +1,9 @@
 /* Where Node or a shell takes another value from a line than the three dotenv libraries do.
  *
- * A program may have run with that value for years. There is no such doubt about a line that cannot
- * have served under Node or a shell: one with a reference, with \n, or with a blank or an & that
- * leaves the shell's variable unset. */
+ * A program may have run with that value for years. But a shell's reading counts only if the line's
+ * author could have meant it, as in `A=My\ Shop`. It does not if the shell fails, as on `A=Ann's`,
+ * or makes nonsense, as of `A=C:\shop` and `A=["a"]`. Nor is there a doubt about a line that cannot
+ * have served under Node or a shell: one with a reference, or with \n. */
 #ifndef PHALANX_CLI_DOTENV_DOUBTS_H
 #define PHALANX_CLI_DOTENV_DOUBTS_H
 
