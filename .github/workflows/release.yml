@@ -21,14 +21,14 @@ jobs:
     continue-on-error: ${{ endsWith(matrix.runner, '-arm') }}
     timeout-minutes: 130
     steps:
-      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - if: github.event_name == 'push'
         run: make release-tag
       - run: make in-container GOALS='dist-test release-files' DOCKER_OPTIONS=--privileged
         timeout-minutes: 120 # a step that times out fails, but a job that does is cancelled
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: files-${{ matrix.runner }}
           path: build/release/
@@ -44,17 +44,17 @@ jobs:
     continue-on-error: ${{ endsWith(matrix.runner, '-arm') }}
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
         with:
           name: files-${{ matrix.runner }}
           path: build/release
       - run: make release-image
         timeout-minutes: 30
       # Only an architecture with both files and images is published.
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: complete-${{ matrix.runner }}
           path: |
@@ -75,10 +75,10 @@ jobs:
       # A private repository can attest only on GitHub Enterprise Cloud. There, set the variable ATTEST to true.
       ATTEST: ${{ github.event_name == 'push' && (!github.event.repository.private || vars.ATTEST == 'true') }}
     steps:
-      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
         with:
           pattern: complete-*
           merge-multiple: true
@@ -86,16 +86,16 @@ jobs:
       - id: stage
         run: make release-stage
       - if: env.ATTEST == 'true'
-        uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        uses: actions/attest-build-provenance@4d101475d8b20a2381f78447822ac1eab6504dd8 # v4.2.2
         with:
           subject-path: build/release/*
       - if: env.ATTEST == 'true'
-        uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        uses: actions/attest-build-provenance@4d101475d8b20a2381f78447822ac1eab6504dd8 # v4.2.2
         with:
           subject-name: ${{ steps.stage.outputs.image }}
           subject-digest: ${{ steps.stage.outputs.digest }}
       - if: env.ATTEST == 'true'
-        uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        uses: actions/attest-build-provenance@4d101475d8b20a2381f78447822ac1eab6504dd8 # v4.2.2
         with:
           subject-name: ${{ steps.stage.outputs.image }}
           subject-digest: ${{ steps.stage.outputs.etcd-digest }}

@@ -17,7 +17,7 @@ jobs:
       matrix:
         goal: [lint test, test-rest, dist-test]
     steps:
-      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       # The tests mount file systems and create network namespaces.
@@ -39,7 +39,7 @@ jobs:
     steps:
       - run: git config --global core.autocrlf true
         working-directory: .
-      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
           path: My Projects/phalanx

@@ -15,7 +15,7 @@ jobs:
     outputs:
       names: ${{ steps.table.outputs.names }}
     steps:
-      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - id: table
@@ -31,14 +31,14 @@ jobs:
       matrix:
         check: ${{ fromJSON(needs.rows.outputs.names) }}
     steps:
-      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
           fetch-depth: 0 # a check may build the previous release
       # The checks mount file systems, and create network namespaces and cgroups.
       - run: make in-container GOALS='verify CHECKS=${{ matrix.check }} FULL=1' DOCKER_OPTIONS='--privileged --cgroupns=host'
       - if: always()
-        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: ${{ matrix.check }}
           path: build/verify
