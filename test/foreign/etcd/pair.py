@@ -1,4 +1,4 @@
-"""An etcd beside Phalanx, for tests that ask both the same. Needs an etcd of version 3.6 in PATH."""
+"""An etcd beside Phalanx, for tests that ask both the same. Needs an etcd of version 3.7 in PATH."""
 
 import pathlib
 import shutil

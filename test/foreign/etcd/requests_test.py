@@ -91,6 +91,31 @@ def answer(client, request):
     return said
 
 
+def drop_values(request, response):
+    """Of the ranges that ask for keys only."""
+    if isinstance(request, etcd_kv.RangeRequest) and request.keys_only:
+        for item in response.kvs:
+            item.ClearField("value")
+    elif isinstance(request, etcd_kv.TxnRequest):
+        operations = request.success if response.succeeded else request.failure
+        for operation, result in zip(operations, response.responses, strict=True):
+            drop_values(getattr(operation, operation.WhichOneof("request")),
+                        getattr(result, result.WhichOneof("response")))
+
+
+def right_answer(etcd, request):
+    """With keys_only, etcd 3.7 leaves out the leases, which 3.6 and Phalanx return. So etcd is asked for the
+    values too, and the leases are still compared."""
+    with_values = request.replace("keys_only: true", "")
+    said = answer(etcd, with_values)
+    if with_values == request or not said.startswith("header"):
+        return said
+    method, _, fields = request.partition(" ")
+    response = text_format.Parse(said, etcd_kv.TxnResponse() if method == "KV/Txn" else etcd_kv.RangeResponse())
+    drop_values(text_format.Parse(fields, METHODS[method]()), response)
+    return text_format.MessageToString(response, as_one_line=True).strip()
+
+
 @test
 def requests_are_answered_as_by_etcd(story):
     etcd = start_etcd(story)
@@ -101,7 +126,7 @@ def requests_are_answered_as_by_etcd(story):
     refused = 0
     for number in range(story.rounds(10000)):
         request = first[number] if number < len(first) else requests.next()
-        right = answer(etcd, request)
+        right = right_answer(etcd, request)
         compare(number, request, right, answer(phalanx, request))
         newest = re.match(r"header { revision: (\d+)", str(right))
         requests.newest = int(newest[1]) if newest else requests.newest

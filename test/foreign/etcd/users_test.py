@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """An etcd and Phalanx are asked the same about random users, roles and permissions, and must answer the
-same. Needs an etcd of version 3.6 in PATH."""
+same. Needs an etcd of version 3.7 in PATH."""
 
 from pair import compare, start_etcd  # first: it finds the others
 from support import main, test
