@@ -7,15 +7,15 @@
 # fetched goes to build/etcd and Go's own caches.
 set -euo pipefail
 
-version=v3.6.18
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$here/../../.."
+version=v$(<test/foreign/etcd_version.txt)
 work=$PWD/build/etcd
 export PHALANX_SERVER=${PHALANX_SERVER:-$PWD/build/bin/phalanx-server}
-packages=(clientv3 clientv3/{lease,concurrency,experimental/recipes,connectivity,naming,examples} .)
+packages=(clientv3 clientv3/{lease,watch,concurrency,experimental/recipes,connectivity,naming,examples} .)
 
 # These look into the memory, the files or the log lines of a member.
-inside=({corrupt,grpc,hashkv,member,metrics,tracing,utl_wal_version,v3_watch_restore}_test.go)
+inside=({corrupt,member,metrics,tracing,utl_wal_version,clientv3/watch/v3_watch_restore}_test.go)
 
 copy_tests() {
     local published module
@@ -26,6 +26,7 @@ copy_tests() {
     cp "$here"/integration/*.go "$work/tests/framework/integration/"
     cd "$work/tests"
     (cd integration && rm "${inside[@]}")
+    rm integration/cache_test.go # it tests a client library, and needs that library's own module
     # Tests that sleep for an election timeout must count in the nodes' ticks.
     sed -i 's/TickDuration = 10 /TickDuration = 50 /' framework/config/cluster.go
     # A write on a partitioned member ends with "no leader" instead of a timeout; see docs/reference/etcd.md.

@@ -82,7 +82,6 @@ type ClusterConfig struct {
 	ClientMaxCallRecvMsgSize    int
 	UseBridge                   bool // clients reach the node through a bridge
 	PeerTLS                     *transport.TLSInfo
-	DiscoveryURL                string
 	AuthToken                   string
 	QuotaBackendBytes           int64 // rounded up to megabytes
 	BackendBatchInterval        time.Duration
@@ -357,6 +356,7 @@ func (m *Member) others() []*Member {
 func (m *Member) Bridge() Bridge               { return m.grpcBridge }
 func (m *Member) ID() types.ID                 { return m.Server.MemberID() }
 func (m *Member) URL() string                  { return "http://" + m.Server.http }
+func (m *Member) GRPCPortNumber() string       { return m.GRPCURL[strings.LastIndex(m.GRPCURL, ":")+1:] }
 func (m *Member) StopNotify() <-chan struct{}  { return m.Server.StopNotify() }
 func (m *Member) ReadyNotify() <-chan struct{} { return m.Server.ReadyNotify() }
 func (m *Member) ElectionTimeout() time.Duration {

@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/testutil"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/pkg/v3/grpctesting"
 )
 
 const (
@@ -37,6 +38,11 @@ func (c *Cluster) MustNewMember(t testutil.TB) *Member {
 
 func (c *Cluster) InitializeMemberWithResponse(t testutil.TB, _ *Member, _ *clientv3.MemberAddResponse) {
 	t.Skip(joinsOtherwise)
+}
+
+func (m *Member) RecordedRequests() []grpctesting.RequestInfo {
+	m.cluster.test.Skip(isInside)
+	return nil
 }
 
 func (n *node) TryTransferLeadershipOnShutdown() error {
