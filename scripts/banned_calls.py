@@ -30,6 +30,7 @@ BANS = [
     Ban(calls("strptime"), "src/backup/times.c", "backup_parse_time() of backup/times.h"),
     Ban(r'"TMPDIR"|"/tmp["/]|"/var/tmp["/]', "src/os/temporary_directory.c",
         "temporary_directory() of os/temporary_directory.h"),
+    Ban(r'"HOME"|\bpw_dir\b', "src/os/home_directory.c", "home_directory() of os/home_directory.h"),
     Ban(calls("tmpfile", "tmpnam", "tempnam", "mktemp"), None, "mkstemp() or mkdtemp() in temporary_directory()"),
     Ban(calls("curl_easy_unescape", "curl_unescape", "mg_url_decode"), "src/base/percent.c",
         "percent_decode() of base/percent.h"),

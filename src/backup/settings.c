@@ -1,6 +1,7 @@
 #include "backup/settings.h"
 
 #include "base/text.h"
+#include "os/home_directory.h"
 #include "os/text_file.h"
 #include "pki/pem.h"
 
@@ -197,12 +198,11 @@ static void read_profile_line(void *context, char *line) {
 
 static void read_profile(struct backup_credentials *credentials) {
     struct profile profile = {.credentials = credentials};
-    char path[BACKUP_VALUE_BYTES_MAX];
-    const char *home = getenv("HOME");
+    char path[BACKUP_VALUE_BYTES_MAX], home[PATH_MAX];
     if (!read_variable("AWS_PROFILE", profile.name))
         set_value(profile.name, "default");
-    if (!read_variable("AWS_SHARED_CREDENTIALS_FILE", path) && home)
-        (void)snprintf(path, sizeof path, "%s/.aws/credentials", home);
+    if (!read_variable("AWS_SHARED_CREDENTIALS_FILE", path))
+        (void)snprintf(path, sizeof path, "%s/.aws/credentials", home_directory(home));
     (void)each_line(path, read_profile_line, &profile); /* on failure, no credentials */
 }
 
