@@ -172,7 +172,7 @@ static void fill_self(struct server *s, const struct node_status *status,
     self->log_file_bytes = status->log_file_bytes;
     self->state_file_bytes = status->state_file_bytes;
     self->memory_bytes = process_memory_bytes();
-    self->uptime_ms = status->uptime_ms;
+    self->uptime_ms = clock_ms() - s->started_ms; /* the status may be from before a suspension */
     caretaker_read(s->caretaker, &self->resources);
 }
 

@@ -16,9 +16,6 @@
 /* Without a leader, the state is checked this often, so that an outage has exact times. */
 #define LEADERLESS_CHECK_MS 250
 
-/* A node that makes no report for so long is suspended or stalled. */
-#define STALL_MS 10000
-
 _Static_assert(TIMELINE_RECORD_BYTES_MAX <= SERIES_NOTE_BYTES_MAX, "an event fits");
 
 struct recorder {
@@ -32,11 +29,11 @@ struct recorder {
 
     struct worker sampler;
     struct node_report report; /* the sampler's own, as all up to the saver */
+    struct incidents_sighting sighting;
     struct series_sample sample;
     uint64_t sample_due_ms;
     uint64_t load_due_ms;          /* when the next load is to be kept */
     struct incidents_change state; /* the last one recorded, and when it was last seen */
-    uint64_t state_seen_ms;        /* the same moment by clock_ms(); 0: not in this process */
     bool has_new_contacts;         /* the last recorded state lists other members */
     uint64_t ran_until_ms;         /* the last sample of the previous process; 0: there is none */
     uint64_t event_number;         /* events of the timeline up to here are in the series */
@@ -82,15 +79,12 @@ static void take_contacts(struct recorder *recorder) {
 }
 
 static void take_state(struct recorder *recorder, const struct node_status *status) {
-    const struct node_report *report = &recorder->report;
-    if (report->unix_ms == recorder->state.at_ms)
-        return; /* no report was made since then */
-    if (recorder->state_seen_ms != 0 && clock_ms() - recorder->state_seen_ms > STALL_MS)
-        record_state(recorder, INCIDENTS_DOWN, recorder->state.at_ms);
-    recorder->state_seen_ms = clock_ms();
-    if (status->voter_count > 0) /* otherwise the report does not list the members */
+    struct incidents_change states[2];
+    size_t count = incidents_states_of(&recorder->sighting, status, &recorder->report, states);
+    if (count > 0 && status->voter_count > 0) /* otherwise the report does not list the members */
         take_contacts(recorder);
-    record_state(recorder, incidents_state_of(status, report), report->unix_ms);
+    for (size_t i = 0; i < count; i++)
+        record_state(recorder, states[i].state, states[i].at_ms);
 }
 
 static void take_sample(struct recorder *recorder, const struct node_status *status) {
@@ -140,12 +134,12 @@ static void add_past_finding(struct recorder *recorder, const struct node_findin
     add_note(recorder, SERIES_FINDINGS, &note);
 }
 
-/* What was wrong until now, and no longer is. */
+/* What was wrong until now, and no longer is. A finding's ages count from its own report. */
 static void take_findings(struct recorder *recorder, const struct node_findings *now) {
     for (size_t i = 0; i < recorder->findings.count; i++) {
         const struct node_finding *before = &recorder->findings.list[i];
         if (!node_findings_have(now, before))
-            add_past_finding(recorder, before, recorder->report.unix_ms);
+            add_past_finding(recorder, before, recorder->findings_at_ms);
     }
     lock(recorder);
     recorder->findings = *now;
@@ -160,12 +154,12 @@ static void take_report(struct recorder *recorder) {
     if (recorder->report.unix_ms == 0)
         return; /* there is none yet */
     take_state(recorder, &status);
+    take_findings(recorder, &recorder->report.findings);
     if (clock_ms() < recorder->sample_due_ms)
         return;
     recorder->sample_due_ms = clock_ms() + SERIES_SAMPLE_MS - LEADERLESS_CHECK_MS / 2;
     take_sample(recorder, &status);
     take_load(recorder);
-    take_findings(recorder, &recorder->report.findings);
 }
 
 static void take_events(struct recorder *recorder) {
@@ -183,7 +177,7 @@ static void take_events(struct recorder *recorder) {
 static uint64_t pause_ms(const struct recorder *recorder) {
     enum incidents_state state = recorder->state.state;
     return state == INCIDENTS_DOWN || state == INCIDENTS_LEADERLESS ? LEADERLESS_CHECK_MS
-                                                                    : SERIES_SAMPLE_MS;
+                                                                    : INCIDENTS_LOOK_MS;
 }
 
 static void *run_sampler(void *context) {
@@ -192,7 +186,8 @@ static void *run_sampler(void *context) {
         take_report(recorder);
         take_events(recorder);
     }
-    record_state(recorder, INCIDENTS_DOWN, clock_unix_ms());
+    record_state(recorder, INCIDENTS_DOWN,
+                 incidents_ran_until_ms(&recorder->sighting, clock_unix_ms()));
     take_findings(recorder, &(struct node_findings){0}); /* others will tell how they end */
     take_events(recorder);                               /* of the stop */
     return NULL;

@@ -9,14 +9,6 @@
 /* As for the findings: an election is no outage. */
 #define OUTAGE_MS_MIN 5000
 
-enum incidents_state incidents_state_of(const struct node_status *status,
-                                        const struct node_report *report) {
-    const struct node_member *leader = node_member_find(report, status->leader);
-    bool is_serving = leader && (leader->is_self ? report->voters_in_reach >= report->quorum
-                                                 : leader->is_connected);
-    return is_serving ? INCIDENTS_SERVING : INCIDENTS_LEADERLESS;
-}
-
 /* ---- A member at a moment -------------------------------------------------------------------- */
 
 static size_t count_changes_until(const struct incidents_witness *witness, uint64_t at_ms) {
@@ -47,6 +39,12 @@ static bool lacks_leader(const struct incidents_witness *witness, uint64_t at_ms
            (later == 1 || next[1].at_ms - next->at_ms >= OUTAGE_MS_MIN);
 }
 
+/* Whether the member stopped serving as soon as it could have noticed a loss at that moment. */
+static bool stops_serving_soon(const struct incidents_witness *witness, uint64_t at_ms) {
+    size_t count = count_changes_until(witness, at_ms);
+    return count < witness->change_count && witness->changes[count].at_ms - at_ms < NOTICE_SLACK_MS;
+}
+
 /* ---- The cluster at a moment ----------------------------------------------------------------- */
 
 struct search {
@@ -66,12 +64,13 @@ typedef bool holds_at(const struct search *s, uint64_t at_ms, const struct incid
 static bool is_outage(const struct search *s, uint64_t at_ms, const struct incidents_fact *claim,
                       struct incidents_fact *fact) {
     size_t voters = 0, down = 0;
-    bool is_leader_missed = claim != NULL;
+    bool is_leader_missed = claim != NULL, is_serving = false;
     for (size_t i = 0; i < s->witness_count; i++) {
         const struct incidents_witness *witness = &s->witnesses[i];
         enum incidents_state state = state_at(witness, at_ms);
-        if (state == INCIDENTS_SERVING)
+        if (state == INCIDENTS_SERVING && !stops_serving_soon(witness, at_ms))
             return false;
+        is_serving |= state == INCIDENTS_SERVING;
         voters += witness->is_voter;
         down += witness->is_voter && state == INCIDENTS_DOWN;
         is_leader_missed |= lacks_leader(witness, at_ms);
@@ -86,7 +85,7 @@ static bool is_outage(const struct search *s, uint64_t at_ms, const struct incid
     else
         snprintf(fact->text, sizeof fact->text, "%s",
                  claim ? claim->text : "writes were unavailable: there was no leader");
-    return is_quorum_down || is_leader_missed;
+    return is_quorum_down || (is_leader_missed && !is_serving);
 }
 
 static const struct incidents_witness *find_witness(const struct search *s, const char *name) {

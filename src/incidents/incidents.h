@@ -4,7 +4,8 @@
  * outage while the others served. So each member also records its own state, which corrects what
  * the others conclude:
  *
- * - An outage is a time in which no member was serving.
+ * - An outage is a time in which no member was serving, or only one that had yet to notice that a
+ *   quorum was down.
  * - A member is absent while it is down, or while others miss it and it is not serving.
  * - An absence and its effects begin at the last contact with the member.
  *
@@ -19,7 +20,7 @@
 /* The numbers are stored in the history file, and sent to other members. */
 enum incidents_state {
     INCIDENTS_UNKNOWN = 0,    /* before the record begins */
-    INCIDENTS_DOWN = 1,       /* the process did not run */
+    INCIDENTS_DOWN = 1,       /* the process did not run, or was suspended */
     INCIDENTS_LEADERLESS = 2, /* it ran without a connection to a leader, or to a quorum */
     INCIDENTS_SERVING = 3,
 };
@@ -30,9 +31,24 @@ struct incidents_change {
     enum incidents_state state;
 };
 
-/* INCIDENTS_SERVING or INCIDENTS_LEADERLESS. */
-enum incidents_state incidents_state_of(const struct node_status *status,
-                                        const struct node_report *report);
+/* A member looks at its own newest report at least this often. */
+constexpr uint64_t INCIDENTS_LOOK_MS = 1000;
+
+/* The newest report that it has seen. It is zeroed before the first one of a process. */
+struct incidents_sighting {
+    uint64_t at_ms;
+    uint64_t uptime_ms;
+};
+
+/* Returns the number of states that the member was in since `last`, and updates that. A suspended
+ * or stalled member makes no reports, so it was down in a gap between two of them. The time of the
+ * call tells nothing: the first look after a suspension may still find a report from before it. */
+size_t incidents_states_of(struct incidents_sighting *last, const struct node_status *status,
+                           const struct node_report *report,
+                           struct incidents_change ret_states[static 2]);
+
+/* When a member stopped that has made no further report by `now_ms`. */
+uint64_t incidents_ran_until_ms(const struct incidents_sighting *last, uint64_t now_ms);
 
 /* The end of something that has not ended. */
 #define INCIDENTS_ONGOING UINT64_MAX

@@ -15,7 +15,11 @@
 /* As for the findings: a quick restart is no absence. */
 #define ABSENCE_MS_MIN 10000
 
-/* Members sample their state this often, so a shorter pause in a fact is noise. */
+/* A member may need an election timeout and a sample to notice a partition. Two absences of one
+ * member begin further apart. */
+constexpr uint64_t NOTICE_SLACK_MS = ABSENCE_MS_MIN;
+
+/* Members sample their state and findings a second or two apart, so a shorter pause in a fact is noise. */
 #define PAUSE_MS 2000
 
 static inline bool is_named(const struct incidents_fact *fact, const char *name) {

@@ -9,10 +9,6 @@
 /* A member that crashed knows the time only within this. */
 constexpr uint64_t CRASH_SLACK_MS = 4000;
 
-/* A member may need an election timeout and a sample to notice a partition. Two absences of one
- * member begin further apart. */
-constexpr uint64_t NOTICE_SLACK_MS = ABSENCE_MS_MIN;
-
 /* ---- The last contacts of one member --------------------------------------------------------- */
 
 static const struct incidents_contact *find_contact(const struct incidents_contacts *contacts,

@@ -374,6 +374,73 @@ static void an_absence_is_no_older_than_the_last_contact_of_any_member(void **st
     assert_int_equal(absence_from_s(), 900);
 }
 
+/* ---- A suspended member ---------------------------------------------------------------------- */
+
+/* The member's sampler finds a report of that time, in which it follows A. */
+static void sees_report(size_t member, struct incidents_sighting *last, uint64_t at_s,
+                        uint64_t uptime_s) {
+    static const struct node_status status = {.leader = A + 1};
+    static struct node_report report = {.member_count = 2,
+                                        .members = {{.is_self = true},
+                                                    {.identity = A + 1, .is_connected = true}}};
+    struct incidents_change states[2];
+    report.unix_ms = 1000 * at_s;
+    report.members[0].digest.uptime_ms = 1000 * uptime_s;
+    size_t count = incidents_states_of(last, &status, &report, states);
+    for (size_t i = 0; i < count; i++)
+        if (states[i].state != changes[member][witnesses[member].change_count - 1].state)
+            enters(member, states[i].state, states[i].at_ms / 1000);
+}
+
+/* After a suspension, the sampler may wake before the loop. Its first look then finds the last
+ * report again, or one from before the suspension that it has not seen yet. */
+static void a_suspension_is_recorded_whichever_thread_wakes_first(void **state) {
+    for (uint64_t first_look_s = 98; first_look_s <= 100; first_look_s++) {
+        struct incidents_sighting last = {};
+        begin_with_all_serving(state);
+        sees_report(B, &last, 98, 98);
+        if (first_look_s < 100)
+            sees_report(B, &last, first_look_s, first_look_s);
+        sees_report(B, &last, 120, 120);
+        sees_report(B, &last, 121, 121);
+        all_tell(first_look_s == 99 ? "b was not running 100-120\n" : "b was not running 99-120\n");
+    }
+}
+
+static void a_late_sampler_and_a_step_of_the_clock_are_no_suspension(void **state) {
+    (void)state;
+    struct incidents_sighting last = {};
+    sees_report(B, &last, 100, 100);
+    sees_report(B, &last, 103, 103);
+    sees_report(B, &last, 3704, 104);
+    assert_int_equal(witnesses[B].change_count, 1);
+}
+
+static void a_member_that_stops_right_after_a_suspension_was_down_in_it(void **state) {
+    (void)state;
+    struct incidents_sighting last = {};
+    sees_report(B, &last, 100, 100);
+    assert_int_equal(incidents_ran_until_ms(&last, 100'400), 100'400);
+    assert_int_equal(incidents_ran_until_ms(&last, 125'000), 101'000);
+}
+
+static void an_outage_begins_before_the_leader_notices_it(void **state) {
+    (void)state;
+    is_in(C, INCIDENTS_DOWN, 80, 125);
+    is_in(B, INCIDENTS_DOWN, 100, 125);
+    is_in(A, INCIDENTS_LEADERLESS, 106, 125);
+    all_tell(TWO_DOWN "100-125; c was not running 80-125; b was not running 100-125\n");
+}
+
+/* B and C were no voters at that time. */
+static void a_member_that_goes_on_serving_disproves_an_outage(void **state) {
+    (void)state;
+    is_in(C, INCIDENTS_DOWN, 100, 108);
+    is_in(B, INCIDENTS_DOWN, 100, 108);
+    is_in(A, INCIDENTS_LEADERLESS, 200, 202);
+    all_tell("");
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup(name, begin_with_all_serving)
     const struct CMUnitTest tests[] = {
@@ -400,6 +467,11 @@ int main(void) {
         TEST(an_absence_has_one_start_whoever_notices_it_first),
         TEST(an_absence_outlasts_any_order_of_restarts),
         TEST(an_absence_is_no_older_than_the_last_contact_of_any_member),
+        TEST(a_suspension_is_recorded_whichever_thread_wakes_first),
+        TEST(a_late_sampler_and_a_step_of_the_clock_are_no_suspension),
+        TEST(a_member_that_stops_right_after_a_suspension_was_down_in_it),
+        TEST(an_outage_begins_before_the_leader_notices_it),
+        TEST(a_member_that_goes_on_serving_disproves_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
