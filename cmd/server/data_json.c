@@ -8,6 +8,9 @@
 #define SINGLE_VALUE_BYTES_MAX (256 * KIB)
 #define SHOWN_BYTES_MAX (20 * SHOWN_VALUE_BYTES_MAX)
 
+/* In place of such a limit: only the sizes of values are printed. */
+constexpr size_t WITHHELD = 0;
+
 /* Writes a key as text and in hex. Links use the hex, as the text is ambiguous for binary keys. */
 static void put_key(struct json *j, struct bytes key, bool is_cut) {
     size_t len = least(key.len, KEY_BYTES_MAX);
@@ -26,6 +29,13 @@ static void put_author(struct json *j, const struct kv_author *author) {
     json_bytes(j, "address", author->address);
     if (author->message.len > 0)
         json_bytes(j, "message", author->message);
+}
+
+static void put_origin(struct json *j, const struct kv_origin *origin) {
+    char address[IP_TEXT_BYTES];
+    put_author(j,
+               &(struct kv_author){origin->at_ms, origin->user, .message = origin->message,
+                                   .address = bytes_of_text(ip_text(&origin->address, address))});
 }
 
 static void put_lease(struct json *j, const struct kv_lease_ttl *lease) {
@@ -55,7 +65,7 @@ static void put_rows(struct json *j, const char *name, const struct kv_usage *ro
     json_close(j, ']');
 }
 
-static void put_usage(struct json *j, const struct kv_inspected *inspected) {
+static void put_usage(struct json *j, const struct kv_inspected *inspected, size_t) {
     const struct kv_usage_report *usage = &inspected->usage;
     put_sums(j, "total", &usage->total);
     put_sums(j, "no_folder", &usage->direct);
@@ -65,7 +75,7 @@ static void put_usage(struct json *j, const struct kv_inspected *inspected) {
     put_rows(j, "largest_keys", usage->keys, usage->key_count);
 }
 
-static void put_lock(struct json *j, const struct kv_lock *lock) {
+static void put_lock(struct json *j, const struct kv_lock *lock, size_t value_bytes_max) {
     json_open(j, NULL, '{');
     put_key(j, lock->name, false);
     put_time(j, "held_since_ms", lock->held_at_ms);
@@ -75,7 +85,8 @@ static void put_lock(struct json *j, const struct kv_lock *lock) {
     for (size_t i = 0; i < lock->queue_count; i++) {
         json_open(j, NULL, '{');
         put_key(j, lock->queue[i].key, false);
-        json_bytes(j, "value", lock->queue[i].value);
+        if (value_bytes_max != WITHHELD)
+            json_bytes(j, "value", lock->queue[i].value);
         put_author(j, &lock->queue[i].author);
         put_lease(j, &lock->queue[i].lease);
         json_close(j, '}');
@@ -84,14 +95,15 @@ static void put_lock(struct json *j, const struct kv_lock *lock) {
     json_close(j, '}');
 }
 
-static void put_locks(struct json *j, const struct kv_inspected *inspected) {
+static void put_locks(struct json *j, const struct kv_inspected *inspected,
+                      size_t value_bytes_max) {
     json_open(j, "locks", '[');
     for (size_t i = 0; i < inspected->lock_count; i++)
-        put_lock(j, &inspected->locks[i]);
+        put_lock(j, &inspected->locks[i], value_bytes_max);
     json_close(j, ']');
 }
 
-static void put_leases(struct json *j, const struct kv_inspected *inspected) {
+static void put_leases(struct json *j, const struct kv_inspected *inspected, size_t) {
     json_open(j, "leases", '[');
     for (size_t i = 0; i < inspected->lease_count; i++) {
         json_open(j, NULL, '{');
@@ -117,6 +129,8 @@ static void put_value(struct json *j, struct bytes value, size_t value_bytes_max
     json_u64(j, "value_bytes", value.len);
     json_bool(j, "value_is_cut", value.len > value_bytes_max);
     json_bool(j, "value_is_utf8", is_shown_as_utf8(value, value_bytes_max));
+    if (value_bytes_max == WITHHELD)
+        json_bool(j, "value_is_withheld", true);
 }
 
 static void put_version(struct json *j, const char *name, const struct kv_revision *version,
@@ -135,10 +149,11 @@ static void put_version(struct json *j, const char *name, const struct kv_revisi
     json_close(j, '}');
 }
 
-static void put_versions(struct json *j, const struct kv_inspected *inspected) {
+static void put_versions(struct json *j, const struct kv_inspected *inspected,
+                         size_t value_bytes_max) {
     json_open(j, "versions", '[');
     for (size_t i = 0; i < inspected->version_count; i++)
-        put_version(j, NULL, &inspected->versions[i], SHOWN_VALUE_BYTES_MAX);
+        put_version(j, NULL, &inspected->versions[i], value_bytes_max);
     json_close(j, ']');
 }
 
@@ -157,40 +172,39 @@ bool data_json_read_place(struct bytes start, struct kv_history_place *ret_place
     return true;
 }
 
-static void put_side(struct json *j, const char *name, bool exists, struct bytes value) {
+static void put_side(struct json *j, const char *name, bool exists, struct bytes value,
+                     size_t value_bytes_max) {
     if (!exists) {
         json_null(j, name);
         return;
     }
     json_open(j, name, '{');
-    put_value(j, value, SHOWN_VALUE_BYTES_MAX);
+    put_value(j, value, value_bytes_max);
     json_close(j, '}');
 }
 
-static void put_change(struct json *j, const struct kv_listed_change *change) {
-    char address[IP_TEXT_BYTES];
-    const struct kv_origin *origin = &change->origin;
+static void put_change(struct json *j, const struct kv_listed_change *change,
+                       size_t value_bytes_max) {
     json_open(j, NULL, '{');
     json_i64(j, "revision", change->revision);
     put_key(j, change->key, false);
     json_bool(j, "hidden", change->is_hidden);
-    put_side(j, "old", change->kind != KV_CHANGE_CREATE, change->previous_value);
-    put_side(j, "new", change->kind != KV_CHANGE_DELETE, change->value);
-    put_author(j,
-               &(struct kv_author){origin->at_ms, origin->user, .message = origin->message,
-                                   .address = bytes_of_text(ip_text(&origin->address, address))});
-    json_text(j, "cause", kv_cause_text(origin->cause));
+    put_side(j, "old", change->kind != KV_CHANGE_CREATE, change->previous_value, value_bytes_max);
+    put_side(j, "new", change->kind != KV_CHANGE_DELETE, change->value, value_bytes_max);
+    put_origin(j, &change->origin);
+    json_text(j, "cause", kv_cause_text(change->origin.cause));
     json_close(j, '}');
 }
 
-static void put_changes(struct json *j, const struct kv_inspected *inspected) {
+static void put_changes(struct json *j, const struct kv_inspected *inspected,
+                        size_t value_bytes_max) {
     uint8_t next[PLACE_BYTES];
     struct wire_writer w = wire_writer_of(next, sizeof next);
     wire_put_u64(&w, (uint64_t)inspected->next.revision);
     wire_put_u32(&w, inspected->next.position);
     json_open(j, "changes", '[');
     for (size_t i = 0; i < inspected->change_count; i++)
-        put_change(j, &inspected->changes[i]);
+        put_change(j, &inspected->changes[i], value_bytes_max);
     json_close(j, ']');
     json_u64(j, "rest_count", inspected->rest_count);
     json_i64(j, "compacted_revision", inspected->compacted_revision);
@@ -212,14 +226,14 @@ static void put_spans(struct json *j, const char *name, const struct kv_span *sp
     json_close(j, ']');
 }
 
-static void put_readable(struct json *j, const struct kv_inspected *inspected) {
+static void put_readable(struct json *j, const struct kv_inspected *inspected, size_t) {
     put_spans(j, "readable", inspected->readable, inspected->readable_count);
     put_spans(j, "writable", inspected->writable, inspected->writable_count);
 }
 
 static const struct {
     const char *name;
-    void (*put)(struct json *j, const struct kv_inspected *inspected);
+    void (*put)(struct json *j, const struct kv_inspected *inspected, size_t value_bytes_max);
 } views[] = {
     [KV_INSPECT_USAGE] = {"usage", put_usage},
     [KV_INSPECT_LOCKS] = {"locks", put_locks},
@@ -240,11 +254,11 @@ bool data_json_find_view(const char *name, enum kv_inspection_kind *ret_kind) {
 }
 
 void data_json_print(enum kv_inspection_kind kind, const struct kv_inspected *inspected,
-                     struct text_writer *w) {
+                     bool is_bare, struct text_writer *w) {
     struct json j = {.w = w};
     json_open(&j, NULL, '{');
     json_i64(&j, "revision", inspected->revision);
-    views[kind].put(&j, inspected);
+    views[kind].put(&j, inspected, is_bare ? WITHHELD : SHOWN_VALUE_BYTES_MAX);
     json_bool(&j, "more", inspected->has_more);
     json_close(&j, '}');
     text_put(w, "\n");
@@ -287,12 +301,14 @@ void data_json_print_content(const struct kv_response *response, struct text_wri
     text_put(w, "\n");
 }
 
-void data_json_print_version(const struct kv_inspected *inspected, struct text_writer *w) {
+void data_json_print_version(const struct kv_inspected *inspected, bool is_bare,
+                             struct text_writer *w) {
     struct json j = {.w = w};
     json_open(&j, NULL, '{');
     json_i64(&j, "revision", inspected->revision);
     if (inspected->version_count > 0)
-        put_version(&j, "version", &inspected->versions[0], SINGLE_VALUE_BYTES_MAX);
+        put_version(&j, "version", &inspected->versions[0],
+                    is_bare ? WITHHELD : SINGLE_VALUE_BYTES_MAX);
     else
         json_null(&j, "version");
     json_close(&j, '}');
@@ -316,12 +332,19 @@ static void list_folder(struct json *j, struct bytes folder) {
     json_close(j, '}');
 }
 
-void data_json_list_key(struct json *j, const struct kv_response *scan, size_t index) {
+struct data_json_key data_json_key_of(const struct kv_response *scan, size_t index) {
+    const struct kv_item *item = &scan->items[index];
+    return (struct data_json_key){item->key, scan->value_sizes[index], item->lease != 0};
+}
+
+void data_json_list_key(struct json *j, struct data_json_key key, const struct kv_origin *origin) {
     json_open(j, NULL, '{');
-    put_key(j, scan->items[index].key, false);
+    put_key(j, key.name, false);
     json_bool(j, "is_folder", false);
-    json_i64(j, "value_bytes", scan->value_sizes[index]);
-    json_bool(j, "has_lease", scan->items[index].lease != 0);
+    json_i64(j, "value_bytes", key.value_bytes);
+    json_bool(j, "has_lease", key.has_lease);
+    if (origin != nullptr)
+        put_origin(j, origin);
     json_close(j, '}');
 }
 
@@ -359,7 +382,7 @@ void data_json_print_tree(const struct kv_response *scan, struct text_writer *w)
              bytes_compare(scan->folders[folder], scan->items[key].key) < 0))
             list_folder(&j, scan->folders[folder++]);
         else if (scan->items[key].key.len <= KEY_BYTES_MAX)
-            data_json_list_key(&j, scan, key++);
+            data_json_list_key(&j, data_json_key_of(scan, key++), nullptr);
         else {
             has_long_keys = true;
             key++;

@@ -1,12 +1,12 @@
 #include "server/key_search.h"
 
-#include "server/data_json.h"
-
 #include <ctype.h>
 
-/* Limits on one search: what a person looks through, and about 100 ms of CPU time. */
-#define MATCHES_MAX 200
+/* About 100 ms of CPU time. */
 #define KEYS_MAX 250000
+
+/* Of view=keys. */
+constexpr size_t FOLDER_KEYS_MAX = 30;
 
 /* The replica's thread compares the keys of one scan without a pause. */
 #define SCAN_KEYS_MAX 5000
@@ -31,15 +31,16 @@ static void continue_at(struct key_search *search, struct bytes key) {
 }
 
 bool key_search_is_view(const char *view) {
-    return strcmp(view, "search") == 0 || strcmp(view, "deleted") == 0;
+    return strcmp(view, "search") == 0 || strcmp(view, "deleted") == 0 || strcmp(view, "keys") == 0;
 }
 
-void key_search_init(struct key_search *search, const struct debug_query *query,
-                     struct text_writer *w) {
-    *search = (struct key_search){.prefix = query->prefix,
-                                  .wants_deleted = strcmp(query->view, "deleted") == 0,
-                                  .text_len = query->text.len,
-                                  .json.w = w};
+void key_search_init(struct key_search *search, const struct debug_query *query) {
+    bool is_folder = strcmp(query->view, "keys") == 0;
+    *search =
+        (struct key_search){.prefix = query->prefix,
+                            .wants_deleted = strcmp(query->view, "deleted") == 0,
+                            .text_len = query->text.len,
+                            .matches_max = is_folder ? FOLDER_KEYS_MAX : KEY_SEARCH_MATCHES_MAX};
     copy_in_lower_case(query->text, search->text);
     continue_at(search, query->start);
 }
@@ -59,26 +60,32 @@ struct kv_request key_search_request(struct key_search *search) {
                                .prefix = search->prefix,
                                .delimiter = bytes_of(search->delimiter, sizeof search->delimiter),
                                .is_keys_only = true,
-                               .limit = SCAN_KEYS_MAX};
+                               .limit = search->text_len > 0 ? SCAN_KEYS_MAX
+                                                             : (int64_t)search->matches_max + 1};
+}
+
+static void add_match(struct key_search *search, struct data_json_key key, int64_t revision) {
+    key.name = arena_keep(&search->arena, key.name);
+    search->matches[search->match_count] = key;
+    search->changes[search->match_count++] = (struct kv_key_change){key.name, revision};
 }
 
 void key_search_take(struct key_search *search, const struct kv_response *response) {
     const struct kv_inspected *deleted = search->wants_deleted ? response->inspected : NULL;
-    if (!search->has_begun)
-        search->json = data_json_begin_listing(deleted ? deleted->revision : response->revision,
-                                               search->json.w);
-    search->has_begun = true;
+    if (search->revision == 0)
+        search->revision = deleted ? deleted->revision : response->revision;
     for (size_t i = 0; i < (deleted ? deleted->deleted_count : response->item_count); i++) {
         struct bytes key = deleted ? deleted->deleted_keys[i] : response->items[i].key;
         if (matches(search, key)) {
-            if (search->match_count++ == MATCHES_MAX) {
+            search->is_full = search->match_count == search->matches_max;
+            if (search->is_full) {
                 continue_at(search, key);
                 return;
             }
             if (deleted)
-                data_json_list_deleted_key(&search->json, key);
+                add_match(search, (struct data_json_key){.name = key}, 0);
             else
-                data_json_list_key(&search->json, response, i);
+                add_match(search, data_json_key_of(response, i), response->items[i].mod_revision);
         }
         search->scanned_count++;
     }
@@ -86,13 +93,43 @@ void key_search_take(struct key_search *search, const struct kv_response *respon
 }
 
 bool key_search_goes_on(const struct key_search *search) {
-    return search->next_len > 0 && search->match_count <= MATCHES_MAX &&
-           search->scanned_count < KEYS_MAX;
+    return search->next_len > 0 && !search->is_full && search->scanned_count < KEYS_MAX;
 }
 
-bool key_search_finish(struct key_search *search) {
-    if (search->has_begun)
-        data_json_end_listing(&search->json, bytes_of(search->next, search->next_len),
-                              search->scanned_count);
-    return search->has_begun;
+bool key_search_request_origins(const struct key_search *search, struct kv_request *ret_request) {
+    *ret_request = (struct kv_request){.operation = KV_ORIGINS,
+                                       .is_stale = true,
+                                       .changes = search->changes,
+                                       .change_count = search->match_count};
+    return !search->wants_deleted && search->match_count > 0;
+}
+
+void key_search_take_origins(struct key_search *search, const struct kv_response *response) {
+    struct kv_origin *origins = arena_take(&search->arena, search->match_count * sizeof *origins);
+    CHECK(origins != nullptr && response->origin_count == search->match_count);
+    for (size_t i = 0; i < search->match_count; i++) {
+        origins[i] = response->origins[i];
+        origins[i].user = arena_keep(&search->arena, origins[i].user);
+        origins[i].message = (struct bytes){};
+    }
+    search->origins = origins;
+}
+
+static void print_matches(const struct key_search *search, struct text_writer *w) {
+    struct json j = data_json_begin_listing(search->revision, w);
+    for (size_t i = 0; i < search->match_count; i++) {
+        if (search->wants_deleted)
+            data_json_list_deleted_key(&j, search->matches[i].name);
+        else
+            data_json_list_key(&j, search->matches[i],
+                               search->origins != nullptr ? &search->origins[i] : nullptr);
+    }
+    data_json_end_listing(&j, bytes_of(search->next, search->next_len), search->scanned_count);
+}
+
+bool key_search_finish(struct key_search *search, struct text_writer *w) {
+    if (search->revision != 0)
+        print_matches(search, w);
+    arena_close(&search->arena);
+    return search->revision != 0;
 }

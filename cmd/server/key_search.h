@@ -1,22 +1,28 @@
 /* /debug/data?view=search: finds keys by a part of their name, in either case of ASCII letters.
- * view=deleted does the same for the deleted keys that still have a history.
+ * view=deleted does the same for the deleted keys that still have a history. view=keys is a short
+ * search without a text, which lists a small folder.
  *
  * Names have no index, so a search scans them in order. It ends early at a number of matches, or
  * after some time, and then tells where to continue. The caller runs the scans. */
 #ifndef PHALANX_SERVER_KEY_SEARCH_H
 #define PHALANX_SERVER_KEY_SEARCH_H
 
-#include "base/json.h"
+#include "base/arena.h"
 #include "debug/debug.h"
 #include "kv/inspect.h"
 #include "kv/kv.h"
+#include "server/data_json.h"
 
 /* No scan starts later. `phalanx dashboard` gets no status during a search. */
 #define KEY_SEARCH_MS_MAX 1000
 
+/* What a person looks through. */
+constexpr size_t KEY_SEARCH_MATCHES_MAX = 200;
+
 struct key_search {
     struct bytes prefix;
     bool wants_deleted;
+    size_t matches_max;
     struct kv_inspection inspection; /* of the deleted keys */
     uint8_t text[KEY_BYTES_MAX];     /* in lower case */
     size_t text_len;
@@ -25,16 +31,20 @@ struct key_search {
     uint8_t delimiter[KEY_BYTES_MAX];
     uint64_t scanned_count;
     size_t match_count;
-    bool has_begun; /* a scan has succeeded, and `json` is open */
-    struct json json;
+    bool is_full; /* there is a further match */
+    int64_t
+        revision; /* of the first scan; a store's is at least 1, so 0 means that none has succeeded */
+    struct data_json_key matches[KEY_SEARCH_MATCHES_MAX];
+    struct kv_key_change changes[KEY_SEARCH_MATCHES_MAX]; /* that wrote them */
+    const struct kv_origin *origins;                      /* of those; nullptr: unknown */
+    struct arena arena;
 };
 
 /* Whether the view is a search. */
 bool key_search_is_view(const char *view);
 
-/* Borrows the query's prefix and `w`. */
-void key_search_init(struct key_search *search, const struct debug_query *query,
-                     struct text_writer *w);
+/* Borrows the query's prefix. */
+void key_search_init(struct key_search *search, const struct debug_query *query);
 
 /* The next scan, which borrows from the search. Pass its response to key_search_take(). */
 struct kv_request key_search_request(struct key_search *search);
@@ -43,7 +53,13 @@ void key_search_take(struct key_search *search, const struct kv_response *respon
 /* After a scan: whether keys are left, and no limit on keys or matches is reached. */
 bool key_search_goes_on(const struct key_search *search);
 
-/* Completes the JSON. False: no scan has succeeded, and nothing was written. */
-bool key_search_finish(struct key_search *search);
+/* After the last scan: the request for the matches' authors. False: none is needed. Pass its
+ * response to key_search_take_origins(). */
+bool key_search_request_origins(const struct key_search *search, struct kv_request *ret_request);
+void key_search_take_origins(struct key_search *search, const struct kv_response *response);
+
+/* Prints the JSON, and frees the search's memory. False: no scan has succeeded, and nothing was
+ * written. */
+bool key_search_finish(struct key_search *search, struct text_writer *w);
 
 #endif

@@ -42,12 +42,28 @@ static void put_incident(struct json *j, const struct incidents_story *story,
     json_close(j, '}');
 }
 
+/* The incident that began by `until_ms`, and was the last to end; nullptr: there is none. */
+static const struct incidents_fact *find_newest(const struct incidents_story *story,
+                                                uint64_t until_ms) {
+    const struct incidents_fact *last = nullptr;
+    for (const struct incidents_fact *f = story->facts; f < story->facts + story->fact_count; f++)
+        if (f->lead && f->lead->from_ms <= until_ms && (!last || f->until_ms > last->until_ms))
+            last = f;
+    return last ? last->lead : nullptr;
+}
+
 static void put_incidents(struct json *j, const struct incidents_story *story, uint64_t until_ms) {
-    size_t count = 0;
+    const struct incidents_fact *newest = find_newest(story, until_ms);
+    size_t count = 0, other_count = 0;
     json_open(j, "incidents", '[');
-    for (size_t i = 0; i < story->incident_count; i++)
-        if (story->incidents[i]->from_ms <= until_ms && count++ < INCIDENTS_SHOWN_MAX)
-            put_incident(j, story, story->incidents[i]);
+    for (size_t i = 0; i < story->incident_count; i++) {
+        const struct incidents_fact *lead = story->incidents[i];
+        if (lead->from_ms > until_ms)
+            continue;
+        count++;
+        if (lead == newest || ++other_count < INCIDENTS_SHOWN_MAX)
+            put_incident(j, story, lead);
+    }
     json_close(j, ']');
     json_u64(j, "incident_count", count);
 }
