@@ -18,7 +18,7 @@ set(area_etcd "etcd|gateway|member_lifecycle|convert")
 # src/admission
 set(area_limits "hostile|large_|limits|noisy|rude|disk_full|memory|quota")
 # src/debug, src/findings, src/monitor, src/series
-set(area_observability "^(alerts|audit|cli_clients|cpu_shortage|dashboard|dashboard_cluster|dashboard_controls|dashboard_drafts|dashboard_edit|dashboard_folder|dashboard_mirrors|dashboard_rollback|dashboard_tree|debug|divergence|doctor|false_alarms|first_mistakes|history|key_browser|mesh_view|monitor|probes|protections|readiness|space_alerts|stack_trace)$")
+set(area_observability "^(alerts|audit|cli_clients|cpu_shortage|dashboard|dashboard_cluster|dashboard_controls|dashboard_drafts|dashboard_edit|dashboard_folder|dashboard_freeze|dashboard_mirrors|dashboard_rollback|dashboard_together|dashboard_tree|dashboard_values|debug|divergence|doctor|false_alarms|first_mistakes|history|key_browser|mesh_view|monitor|probes|protections|readiness|space_alerts|stack_trace)$")
 # src/recovery, src/snapshots, src/lifecycle
 set(area_recovery "ownership|recover|restore|rebuild|repair|cut_short|startup|from_etcd|import_|lost_cluster|wiped|convert")
 # src/auth, src/pki, src/rpc/transport

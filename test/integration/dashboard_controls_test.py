@@ -137,6 +137,37 @@ def the_first_screen_of_a_phone_has_the_leader_and_the_backup(story):
 
 
 @test
+def the_newest_incident_is_in_sight_behind_worse_ones(story):
+    browser = look_at_one(story, PHONE)
+    fact = {"name": "Failover", "severity": "critical", "about": "", "section": "timeline", "also_on": []}
+    incidents = [{"facts": [{**fact, "text": f"at {at_s}", "from_ms": 1000 * at_s, "until_ms": 1000 * at_s + 900}]}
+                 for at_s in (40, 30, 20, 10, 50, 5)]
+    cluster = json.dumps({"incidents": incidents, "incident_count": len(incidents), "members": []})
+    shown = browser.evaluate(f"""import('/dashboard.js').then(({{ createIncidents }}) => {{
+        createIncidents(() => {{}})({{ cluster: {cluster}, atMs: null, nowMs: 6000000, range: '1h' }});
+        return [...document.querySelectorAll('#incidents a')].map((link) => link.textContent);
+    }})""")
+    expect(shown == ["at 50", "at 40", "at 30", "at 20"], shown)
+
+
+@test
+def a_node_that_has_just_started_claims_no_outage(story):
+    find_browser()
+    cluster = story.cluster(3, **STEADY).start()
+    node = cluster.others(cluster.wait_until_all_follow())[0]
+    browser = look_at(story, node)
+    words = browser.evaluate("""(async () => {
+        const { modelOf } = await import('/dashboard.js');
+        const status = await (await fetch('/debug/status')).json();
+        Object.assign(status, { leader_id: '', findings: [] });
+        Object.assign(status.cluster, { voters_in_reach: 1 });
+        Object.assign(status.verdicts.accepts_writes, { ok: false });
+        return [900, 6000].map((ms) => modelOf({ ...status, node: { ...status.node, uptime_ms: ms } }).health.word);
+    })()""")
+    expect(words == ["Starting", "No quorum"], words)
+
+
+@test
 def the_first_screen_shows_a_running_backup(story):
     (story.directory / "backup").mkdir()
     browser = look_at_one(story, BACKUP_URL=f"file://{story.directory}/backup")

@@ -39,7 +39,7 @@ def a_conflict_comes_into_view_and_a_discarded_draft_comes_back(story):
         tab.click("Discard draft")
         tab.see("#value-text", "theirs")
         tab.select_folder("")
-        tab.click("Undo")
+        tab.click("Bring it back")
         tab.see("#conflict")
         expect(tab.draft() == lines.replace("199=0", "199=mine"))
         tab.click("Merge both changes…")
@@ -102,6 +102,7 @@ def a_merge_is_offered_only_if_it_keeps_both_changes_apart(story):
         expect(tab.is_shown("#conflict-merge") == (obstacle is None), number)
         if obstacle:
             tab.see("#conflict-obstacle", obstacle)
+            tab.click("Discard draft")
         else:
             tab.click("Merge both changes…")
             tab.click("Save")
@@ -110,7 +111,7 @@ def a_merge_is_offered_only_if_it_keeps_both_changes_apart(story):
     expect(client.get("key6").value == b"a\nmine\nb\ntheirs\nc\n")
 
     tab.edit("key3", '"e"', '"a"')
-    tab.see("#editor-problem", 'the name "a" twice')
+    tab.see("#review-problem", 'the name "a" twice')
     tab.see("button", "Save anyway")
     tab.expect_quiet()
 
@@ -123,12 +124,13 @@ def deleting_a_lock_needs_a_second_look(story):
     ask(client, f'KV/Put key:"job/worker" value:"up" lease:{lease}')
     tab.select(start_lock(client, "lock", lease).result().key)
     tab.click("Delete…")
-    tab.see("#editor-problem", "the next waiter gets the lock while the holder may still be working")
+    tab.see("#review-problem", "the next waiter gets the lock while the holder may still be working")
     tab.see("button", "Delete anyway")
+    tab.click("Cancel", "#review button")
     tab.select("job/worker")
     tab.click("Delete…")
-    tab.see("#editor-hint", "has a lease")
-    expect(tab.text("#editor-problem") == "" and tab.text("#editor-next") == "Delete")
+    tab.see("#review-changes", "has a lease")
+    expect(tab.text("#review-problem") == "" and tab.text("#review-next") == "Delete")
 
 
 @test
@@ -148,7 +150,7 @@ def undo_and_restore_work_after_a_compaction(story):
 
     tab.see("#versions li:first-child ins", "old")
     tab.click("Restore…")
-    tab.see("#editor-diff ins", "new")
+    tab.see("#review-changes ins", "new")
     compact(client)
     tab.click("Restore")
     tab.see("#value-text", "new")

@@ -23,18 +23,18 @@ def a_user_creates_edits_deletes_restores_and_undoes_on_the_secure_cluster(story
     tab.fill("#editor-name", "shop/color")
     tab.fill("#editor-text", f"blue {MARKUP}")
     tab.click("Review changes")
-    expect(tab.changes("#editor") == [f"+blue {MARKUP}"] and cluster.run("get", "shop/color")[0] == NOT_FOUND)
+    expect(tab.changes("#review") == [f"+blue {MARKUP}"] and cluster.run("get", "shop/color")[0] == NOT_FOUND)
     tab.click("Create")
     tab.see("#value-text", f"blue {MARKUP}")
     tab.see_rows(["shared/", " motd", "shop/", " color"])
 
     tab.edit("shop/color", "blue", "green")
-    expect(tab.changes("#editor") == [f"-blue {MARKUP}", f"+green {MARKUP}"], tab.changes("#editor"))
+    expect(tab.changes("#review") == [f"-blue {MARKUP}", f"+green {MARKUP}"], tab.changes("#review"))
     tab.expect_to_fit()
-    tab.fill("#editor-message", "é" * 101)
+    tab.fill("#review-message", "é" * 101)
     tab.click("Save")
-    tab.see("#editor-problem", "at most 200 bytes")
-    tab.fill("#editor-message", f"a+b & {MARKUP}")
+    tab.see("#review-problem", "at most 200 bytes")
+    tab.fill("#review-message", f"a+b & {MARKUP}")
     tab.key("Enter")
     tab.see("#value-facts", "by deploy")
     for place in ("#value-facts", "#versions li"):
@@ -55,7 +55,7 @@ def a_user_creates_edits_deletes_restores_and_undoes_on_the_secure_cluster(story
 
     tab.wait("document.querySelectorAll('#versions li').length === 5", "the whole history")
     tab.click("Restore…", "#versions li:nth-child(4) button")
-    tab.see("#editor-diff ins", "green")
+    tab.see("#review-changes ins", "green")
     tab.click("Restore")
     tab.see("#value-text", "green")
     expect(cluster.ok("get", "shop/color") == f"green {MARKUP}" and not tab.is_shown(".evil"))
@@ -81,7 +81,7 @@ def conflicts_and_refusals_keep_the_draft_on_the_secure_cluster(story):
     expect(cluster.ok("get", "shop/app") == "a=1\nb=1\nc=3\n")
     tab.expect_to_fit()
     tab.click("Merge both changes…")
-    expect(tab.changes("#editor") == ["-a=1", "+a=2"])
+    expect(tab.changes("#review") == ["-a=1", "+a=2"])
     tab.click("Save")
     tab.see("#outcome", "Saved")
     expect(cluster.ok("get", "shop/app") == "a=2\nb=1\nc=3\n")
@@ -97,7 +97,7 @@ def conflicts_and_refusals_keep_the_draft_on_the_secure_cluster(story):
     tab.see("#conflict ins", "6")  # without a save
     expect(tab.draft() == "b=5" and not tab.is_shown("#conflict-merge"))
     tab.click("Overwrite it with my draft…")
-    expect(tab.changes("#editor") == ["-b=6", "+b=5"])
+    expect(tab.changes("#review") == ["-b=6", "+b=5"])
     tab.click("Save")
     tab.see("#value-text", "b=5")
 
@@ -108,16 +108,17 @@ def conflicts_and_refusals_keep_the_draft_on_the_secure_cluster(story):
     tab.click("Create")
     tab.see("#conflict-text", "already exists")
     expect(tab.draft() == "new" and cluster.ok("get", "shop/app") == "b=5")
+    tab.click("Discard draft")
 
     cluster.ok("role", "grant", "shop", "readwrite", "shared/motd")
     tab.edit("shared/motd", "hello", "bye")
     cluster.ok("role", "revoke", "shop", "shared/motd")
     tab.click("Save")
-    tab.see("#editor-problem", "Nothing was written: this user lacks the permission for this change. Your draft")
+    tab.see("#review-problem", "Nothing was written: this user lacks the permission for this change. Your draft")
     expect(not tab.is_shown("#outcome"), "an earlier save is reported beside the refusal")
     tab.click("Back")
     expect(tab.draft() == "bye" and cluster.ok("get", "shared/motd") == "hello")
-    tab.click("shop/", "#tree .name")
+    tab.click("Bring it back")
     tab.see("#editor-title", "New key")
     expect(tab.draft() == "new" and not tab.is_shown(".evil"))
     tab.expect_quiet(403, 409)
@@ -148,13 +149,15 @@ def a_save_changes_only_the_bytes_that_the_user_changed(story):
     tab.see("#editor-problem", "not a JSON object")
     tab.click("Discard draft")
     tab.edit("indented", '"new"', '"new')
-    tab.see("#editor-problem", "no longer is")
+    tab.see("#review-problem", "no longer is")
     tab.see("button", "Save anyway")
+    tab.click("Discard draft")
     tab.edit("crlf", "new", "new")
     tab.see("#editor-problem", "Nothing has changed")
     tab.fill("#editor-text", "a\0b")
     tab.click("Review changes")
     tab.see("#editor-problem", "control characters")
+    tab.click("Discard draft")
 
     for key, value, reason in (("nul", b"a\0b", "is binary"), ("latin", b"caf\xe9", "is binary"),
                                ("mixed", b"a\r\nb\n", "mixed line endings"), ("cut", b"x" * 300_000, "only in part")):
@@ -247,7 +250,7 @@ def a_draft_survives_refreshes_and_a_lost_server(story):
     node.kill()
     tab.see("body.is-stale")
     tab.key("Enter", "Enter", control=True)
-    tab.see("#editor-problem", "Your draft is kept")
+    tab.see("#review-problem", "Your draft is kept")
     node.launch()
     tab.see("body:not(.is-stale)")
     wait_until(lambda: tab.key("Enter", control=True) or tab.is_shown("#outcome"), 60, "the save")
@@ -290,7 +293,7 @@ def a_lost_response_is_not_taken_for_a_failure_or_a_conflict(story):
         window.fetch = (url, options) => real(url, options).then((sent) => (options.body ? Promise.reject() : sent));
     })(fetch)""")
     tab.click("Save")
-    tab.see("#editor-problem", "may or may not have been applied")
+    tab.see("#review-problem", "may or may not have been applied")
     tab.block()
     tab.see("#outcome", "The change is applied")
     tab.see("#value-text", "new")
@@ -306,7 +309,7 @@ def a_delete_is_reviewed_again_after_a_conflict(story):
     tab.see("#conflict-text", "Nothing was written")
     tab.key("Enter", control=True)
     tab.click("Review again")
-    expect(tab.changes("#editor") == ["-new"] and server.client().get("key").found)
+    expect(tab.changes("#review") == ["-new"] and server.client().get("key").found)
     tab.click("Delete")
     tab.see("#value-note", "deleted in revision 4")
     server.client().put("key", "again")
@@ -335,7 +338,7 @@ def a_write_needs_the_flag_the_token_a_post_and_the_same_origin(story):
     revision = client.put("key", "old").revision
     url, read_only = (start_dashboard(story, server.address, *words).url for words in (["-edit"], []))
     base, port = url[:-len("0" * 32 + "/")], urllib.parse.urlsplit(url).port
-    for action in "put?", "delete?", "preview?", "rollback?", "hosts?", f"restore?at={revision}&":
+    for action in "commit?", "preview?", "rollback?", "hosts?":
         path = f"edit/{action}key=key&revision={revision}"
         for status, other_url, options in (
                 (405, read_only, {}), (405, f"http://127.0.0.1:{server.debug_port}/", {}),
@@ -347,15 +350,27 @@ def a_write_needs_the_flag_the_token_a_post_and_the_same_origin(story):
                 (421, url, {"Host": f"other.example:{port}", "Origin": f"http://other.example:{port}"})):
             expect(request(other_url + path, **options)[0] == status, path, other_url, options)
     expect("phalanx dashboard -edit" in request(read_only + path)[1])
-    for query, body in (("key=key", b""), ("revision=0", b""), ("key=key&revision=-1", b""),
-                        (f"key={'k' * 481}&revision=0", b""), ("key=new&revision=0", b"\xff"),
-                        ("key=new&revision=0", b"\0"), ("key=new&revision=0&lease=x", b"")):
-        expect(request(f"{url}edit/put?{query}", body=body)[0] == 400, query, body)
-    expect(request(f"{url}edit/put?key=key&revision=0")[0] == 409)
-    expect(request(f"{url}edit/put?key=gone&revision=1")[0] == 409)
-    expect(request(f"{url}edit/put?key=key&revision={'9' * 18}")[0] == 409)
-    expect(request(f"{url}edit/put?key=key&revision={'9' * 19}")[0] == 400)
-    status, body = request(f"{url}edit/put?key=key&revision={revision}", Sec_Fetch_Site="same-origin")
+
+    def commit(*writes, **headers):
+        return request(f"{url}edit/commit", body=json.dumps(writes).encode(), **headers)
+    new = {"key_hex": b"new".hex(), "revision": 0, "value": "new"}
+    for fields in ({"key_hex": ""}, {"key_hex": "6"}, {"key_hex": "zz"}, {"key_hex": "6b" * 481}, {"revision": -1},
+                   {"revision": None}, {"revision": "1"}, {"value": "\0"}, {"value": None}, {"value": 1},
+                   {"lease": "x"}, {"at": 1}, {"follow": -1}):
+        expect(commit({**new, "key_hex": "61"}, {**new, **fields})[0] == 400, fields)
+    for body in (b"", b"[]", b"{}", b"[1]", b'[{"key_hex":"61"}]', b'[{"key_hex":"61","revision":0,"at":0}]',
+                 b'[{"key_hex":"61","revision":0,"value":"\xff"}]', json.dumps([new]).encode()[:-1]):
+        expect(request(f"{url}edit/commit", body=body)[0] == 400, body)
+    many = [{**new, "key_hex": f"{number:04x}"} for number in range(101)]
+    expect(commit(*many)[0] == 400 and commit(new, new)[0] == 422)
+    status, body = commit(*({**write, "value": "x" * 250_000} for write in many[:8]))
+    expect(status == 422 and "REQUEST_BYTES_MAX" in body, status, body)
+    for key, seen in ("key", 0), ("gone", 1), ("key", 10**18):
+        status, body = commit(*many[:99], {**new, "key_hex": key.encode().hex(), "revision": seen})
+        expect((status, json.loads(body)) == (409, {"revision": revision}), key, status, body)
+    status, body = request(f"{url}edit/put?key=key&revision={revision}")  # as the previous release's page does
+    expect(status == 405 and "another release" in body, status, body)
+    status, body = commit({**new, "key_hex": b"key".hex(), "revision": revision}, Sec_Fetch_Site="same-origin")
     expect((status, json.loads(body)) == (200, {"revision": revision + 1}), "something else was written", body)
     expect(client.get("key").value == b"new")
 

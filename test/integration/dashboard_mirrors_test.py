@@ -2,6 +2,7 @@
 """The dashboard's list of mirrors stays short, and never shows old reports as current. A save follows the hosts."""
 
 import json
+import os
 import signal
 import time
 
@@ -15,6 +16,7 @@ from support.hosts import Hosts
 from support.queue import grant
 from support.scene import ask, enable
 from support.shell import Shell
+from support.story import wait_until
 from support.users import READER
 
 ROWS = "document.querySelectorAll('#mirrors-table tbody tr').length"
@@ -70,9 +72,11 @@ def the_host_that_rejected_a_change_comes_before_those_that_did_not_try(story):
     put_reports(node, ["web-5"], "rejected", output="exit status 1")
     browser = open_data_tab(story, node)
     wait_for_text(browser, "not tried, because web-5 has rejected it")
+    wait_for_text(browser, "6 hosts, 1 failed, 5 did not try the change.")
     expect("exit status 1" in browser.text("#mirrors tbody tr"), browser.text("#mirrors"))
     browser.evaluate("document.getElementById('tab-overview').click()")
-    browser.wait("document.getElementById('mirrors-link').innerText.includes('web-5: rejected')", "the alert")
+    browser.wait("document.getElementById('mirrors-link').innerText.includes('1 of 6 mirrors failed. web-5: rej')",
+                 "the alert")
 
 
 @test
@@ -144,8 +148,7 @@ def save(tab, key, old, new):
     """Returns the revision."""
     tab.edit(key, old, new)
     tab.click("Save")
-    tab.see("#outcome-text", f"Saved {key}")
-    return int(tab.text("#outcome-text").split()[-1].rstrip("."))
+    return tab.saved_revision(f"Saved {key}")
 
 
 @test
@@ -189,6 +192,29 @@ def a_save_an_undo_a_delete_and_a_rollback_follow_the_hosts_of_run(story):
 
 
 @test
+def the_bar_follows_hosts_that_freeze_resume_and_crash(story):
+    find_browser()
+    hosts = Hosts(story)
+    for name in "web-1", "web-2":
+        hosts.run(name, "-ttl", "5s", soak=("-soak", "1s"),
+                  command=("sh", "-c", "echo $$ >pid-$HOST; exec sh shop"))
+    tab = DataTab(story, start_dashboard(story, hosts.server.address, "-edit").url)
+    hosts.wait_for("loaded")
+    tab.edit("shop/prod/COLOR", "blue", "green")
+    hosts["web-2"].send_signal(signal.SIGSTOP)
+    tab.click("Save")
+    tab.see("#outcome", "web-2")
+    wait_until(lambda: "web-2" not in hosts.reports(), 60, "the end of the frozen host's report")
+    hosts["web-2"].send_signal(signal.SIGCONT)
+    tab.see("#outcome[data-hosts=loaded]", "2 of 2 hosts loaded the change.")
+    for name in hosts:
+        (story.directory / f"broken-{name}").touch()
+        os.kill(int((story.directory / f"pid-{name}").read_text()), signal.SIGKILL)
+    tab.see("#outcome[data-hosts=failed]", "0 of 2 hosts loaded the change.")
+    expect(tab.is_shown("#outcome-undo"))
+
+
+@test
 def a_writer_sees_the_hosts_and_silence_is_no_yes(story):
     find_browser()
     node = story.server(BCRYPT_COST=4).start()
@@ -223,6 +249,12 @@ def a_writer_sees_the_hosts_and_silence_is_no_yes(story):
     tab.block()
     tab.see("#outcome[data-hosts=failed] samp", MARKUP)
     expect(tab.is_shown("#outcome-undo") and not tab.is_shown(".evil"))
+
+    story.say("the bar follows a host that recovers, and then one that crashes after its yes")
+    report("b", "loaded", revision)
+    tab.see("#outcome[data-hosts=loaded]", "2 of 2 hosts loaded the change.")
+    report("a", "rejected", revision, "it crashed")
+    tab.see("#outcome[data-hosts=failed]", "1 of 2 hosts loaded the change.")
 
     story.say("a host that the change brings down is missed")
     revision = save(tab, "svc/prod/site", "1", "2")

@@ -3,20 +3,10 @@
 
 from support import expect, main, test
 from support.data_tab import visible
-from support.editing import COLLEAGUE, SecureCluster, open_alone
+from support.editing import COLLEAGUE, LOSE_A_RESPONSE, SecureCluster, open_alone
 from support.queue import grant
 from support.scene import ask
 from support.shell import Shell
-
-# The next write is applied, and its response is lost.
-LOSE_A_RESPONSE = """((real) => {
-    window.fetch = async (url, options) => {
-        const response = await real(url, options);
-        if (!url.startsWith('edit/') || /^edit.(preview|hosts)/.test(url)) return response;
-        window.fetch = real;
-        throw new TypeError('lost');
-    };
-})(fetch)"""
 
 
 def values(client, *names):
@@ -32,7 +22,7 @@ def roll_back(tab, revision):
 
 def review_undo(tab, summary):
     tab.click("Undo")
-    tab.see("#rollback-summary", summary)
+    tab.see("#review-summary", summary)
 
 
 @test
@@ -58,7 +48,7 @@ def the_review_names_all_keys_that_stay_different_and_the_outcome_a_few(story):
         ask(client, f'KV/Put key:"app/web-{number}" lease:{lease}')
     tab.select_folder("app/")
     tab.review_rollback(bad)
-    tab.see("#rollback-summary", "app/web-6, app/web-7.")
+    tab.see("#review-summary", "app/web-6, app/web-7.")
     tab.click("Roll back")
     tab.see("#outcome", "app/web-4, and 3 more.")
 
@@ -74,18 +64,18 @@ def a_refused_rollback_begins_with_the_change_of_the_colleague(story):
     tab = cluster.open_tab()
     tab.select_folder("shop/app/")
     tab.click("Roll back to before this…")
-    tab.see("#rollback-summary", "25 keys")
-    expect(not tab.is_shown("#rollback-since"))
+    tab.see("#review-summary", "25 keys")
+    expect(not tab.is_shown("#review-since"))
     cluster.as_colleague("put", "shop/app/24.conf", "urgent")
     tab.click("Roll back")
-    tab.see("#rollback-since", f"written by {COLLEAGUE}")
-    expect(tab.changes("#rollback-since") == ["-bad", "+urgent"], tab.changes("#rollback-since"))
-    expect("shop/app/24.conf" in tab.text("#rollback-since") and not tab.is_shown(".evil"))
-    expect(tab.evaluate("document.getElementById('rollback-since').getBoundingClientRect().bottom < innerHeight"))
+    tab.see("#review-since", f"written by {COLLEAGUE}")
+    expect(tab.changes("#review-since") == ["-bad", "+urgent"], tab.changes("#review-since"))
+    expect("shop/app/24.conf" in tab.text("#review-since") and not tab.is_shown(".evil"))
+    expect(tab.evaluate("document.getElementById('review-since').getBoundingClientRect().bottom < innerHeight"))
     tab.expect_to_fit()
     expect(cluster.ok("get", "shop/app/24.conf") == "urgent")
 
-    tab.click("Cancel", "#rollback button")
+    tab.click("Cancel", "#review button")
     for words in ("role add sub", "role grant sub read shop/ -prefix", "role grant sub readwrite shop/app/ -prefix",
                   "user grant deploy sub", "user revoke deploy shop"):
         cluster.ok(*words.split())
@@ -110,7 +100,7 @@ def undo_reverts_only_the_rollback(story):
     client.put("app/added", "theirs")
     client.put("app/b", "theirs")
     review_undo(tab, "keep their newer values: app/b.")
-    names = tab.evaluate(f"{visible('#rollback-changes .change a')}.map((link) => link.textContent)")
+    names = tab.evaluate(f"{visible('#review-changes .change a')}.map((link) => link.textContent)")
     expect(names == ["app/a", "app/gone", "app/new"], names)
     client.put("app/added", "during the review")
     tab.click("Roll back")
@@ -136,7 +126,7 @@ def each_key_that_a_lease_keeps_different_is_named(story):
     tab.select_folder("app/")
     tab.review_rollback(bad)
     named = "still differ: app/had, app/has, app/new."
-    expect(named in tab.text("#rollback-summary") and "already" not in tab.text("#rollback-summary"))
+    expect(named in tab.text("#review-summary") and "already" not in tab.text("#review-summary"))
     tab.key("Escape")
     client.put("app/plain", "bad")
     roll_back(tab, bad)
@@ -168,14 +158,14 @@ def a_deleted_folder_comes_back_and_undo_deletes_it_again(story):
     tab.review_rollback(last + 1)
     for width, rest in (360, "2,400"), (1440, "2,300"):
         tab.resize(width)
-        expect(all(map(tab.is_in_sight, ("#rollback-message", "#rollback-next", "#rollback-cancel"))), width)
-        tab.click(f"Show 100 of {rest} more", "#rollback button")
-    expect(tab.evaluate("document.querySelectorAll('#rollback .change').length") == 300)
+        expect(all(map(tab.is_in_sight, ("#review-message", "#review-next", "#review-cancel"))), width)
+        tab.click(f"Show 100 of {rest} more", "#review button")
+    expect(tab.evaluate("document.querySelectorAll('#review .change').length") == 300)
     tab.click("Roll back")
     tab.see("#outcome", f"back to revision {last}")
     expect(values(client, "a", "b") == ["1", "2"])
     review_undo(tab, "2,500 to delete")
-    expect(not tab.is_shown("#rollback-command"), "cp would refuse it")
+    expect(not tab.is_shown("#review-command"), "cp would refuse it")
     tab.click("Roll back")
     tab.see("#outcome", "Undid revision")
     expect(values(client, "a", "b") == [None, None])
@@ -197,13 +187,13 @@ def a_second_press_after_a_lost_response_tells_the_truth(story):
         tab.click(button)
     tab.select_folder("app/")
     tab.review_rollback(bad)
-    press_twice("Roll back", "#rollback-problem", lambda: client.put("app/other", "theirs"))
+    press_twice("Roll back", "#review-problem", lambda: client.put("app/other", "theirs"))
     tab.see("#outcome", f"Rolled app/ back to revision {bad - 1}. It was written")
     expect(values(client, "key", "other") == ["good", "theirs"])
 
     roll_back(tab, bad + 1)
     review_undo(tab, "2 keys")
-    press_twice("Roll back", "#rollback-problem")
+    press_twice("Roll back", "#review-problem")
     tab.see("#outcome", "Undid revision")
     expect(values(client, "key", "other") == ["good", "theirs"])
 
@@ -229,23 +219,23 @@ def a_refusal_after_a_lost_response_does_not_deny_the_write(story):
     tab.see("body.is-stale")
     tab.evaluate(LOSE_A_RESPONSE)
     tab.click("Save")
-    tab.see("#editor-problem", "may or may not have been applied")
+    tab.see("#review-problem", "may or may not have been applied")
     expect(values(client, "key") == ["new"])
-    tab.fill("#editor-message", "long" * 60)
+    tab.fill("#review-message", "long" * 60)
     tab.click("Save")
-    tab.see("#editor-problem", "may or may not have been applied: a message has at most 200 bytes")
-    tab.fill("#editor-message", "short")
+    tab.see("#review-problem", "may or may not have been applied: a message has at most 200 bytes")
+    tab.fill("#review-message", "short")
     tab.click("Save")
-    tab.see("#editor-problem", "The earlier attempt may have been applied, but the key has changed")
+    tab.see("#review-problem", "The earlier attempt may have been applied, but the key has changed")
     client.put("app/key", "theirs")
     tab.block()
     tab.see("#conflict-text", "Your earlier attempt may have been applied")
 
     story.say("the doubt ends with the conflict")
     tab.click("Overwrite it with my draft…")
-    tab.fill("#editor-message", "long" * 60)
+    tab.fill("#review-message", "long" * 60)
     tab.click("Save")
-    tab.see("#editor-problem", "Nothing was written: a message")
+    tab.see("#review-problem", "Nothing was written: a message")
 
 
 @test
@@ -257,12 +247,12 @@ def a_rollback_stops_at_hidden_values_and_works_after_them(story):
     tab = cluster.open_tab()
     tab.select_folder("shop/")
     tab.review_rollback(password)
-    expect('"shop/password", which is hidden from this user; root' in tab.text("#rollback-problem"))
-    expect("leaked" not in tab.text("body") and not tab.is_shown("#rollback-command"))
+    expect('"shop/password", which is hidden from this user; root' in tab.text("#review-problem"))
+    expect("leaked" not in tab.text("body") and not tab.is_shown("#review-command"))
     tab.key("Escape")
     tab.review_rollback(color)
-    tab.fill("#rollback-message", "too red")
-    expect(tab.is_shown("#rollback-command"))
+    tab.fill("#review-message", "too red")
+    expect(tab.is_shown("#review-command"))
     tab.key("Enter")
     tab.see("#outcome", "Rolled")
     for words in "put shop/other 1", "hide shop/password":
@@ -289,10 +279,10 @@ def a_rollback_stops_at_hidden_values_and_works_after_them(story):
     tab.click("Older versions")
     tab.see("#versions li:nth-child(21)", "tulip0")
     tab.click("Restore…", "#versions li:nth-child(21) button")
-    tab.see("#editor-diff", "tulip0")
+    tab.see("#review-changes", "tulip0")
     expect_refresh_to_hide()
     tab.see("#versions li:nth-child(21)", "hidden from this user")
-    expect(not tab.is_shown("#editor, #versions li button"))
+    expect(not tab.is_shown("#editor, #review, #versions li button"))
     leak(10)
     tab.select_folder("shop/")
     tab.click("Older changes")
@@ -301,9 +291,9 @@ def a_rollback_stops_at_hidden_values_and_works_after_them(story):
     tab.see("#revisions li:nth-child(11)", "hidden from this user")
     leak()
     tab.review_rollback(cluster.ok("log", "shop/token").split("\t")[0])
-    tab.see("#rollback-changes", "tulip0")
+    tab.see("#review-changes", "tulip0")
     expect_refresh_to_hide()
-    tab.see("#rollback-problem", "hidden from this user")
+    tab.see("#review-problem", "hidden from this user")
     tab.expect_quiet(422)
 
 

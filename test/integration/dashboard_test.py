@@ -11,6 +11,7 @@ from support.browser import Browser, find_browser
 from support.cluster import STEADY, Port
 from support.keyed import NEW, OLD, Nodes
 from support.pages import Session
+from support.data_tab import show_values
 from support.queue import grant, start_lock
 from support.scene import enable
 from support.story import ROOT, is_soon, wait_until
@@ -454,6 +455,7 @@ def the_data_tab_leads_from_folders_to_a_diff(story):
     client = node.client()
     browser = look_at(story, node)
     follow(browser, ".tabs", "Data")
+    show_values(browser)
     wait_for_cells(browser, "#folders-table", [["total", "0"]])
     key = b"app/\xff/" + EVIL.encode()
     for value in (f"size=1 {EVIL} color=red", f"size=2 {EVIL} color=red " + "x" * 300):

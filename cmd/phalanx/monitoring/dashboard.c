@@ -4,7 +4,7 @@
  * path begins with a random token. A cookie would not do: browsers send it to all ports of a
  * host.
  *
- * With -edit, a POST changes a key (dashboard_edit.h). It never reaches the node's pages. */
+ * With -edit, a POST changes keys (dashboard_edit.h). It never reaches the node's pages. */
 #include "auth/auth.h"
 #include "base/address.h"
 #include "base/text.h"
@@ -67,7 +67,7 @@ static void put_request(const struct http_exchange *exchange, const char *path,
     text_put(w, "\r\n");
 }
 
-/* Adds a header after the status line, from which the page learns whether it can edit. */
+/* Adds headers after the status line, from which the page learns whether it can edit. */
 static void pass_on(const struct dashboard *dashboard, struct http_exchange *exchange,
                     struct bytes response) {
     const uint8_t *newline = response.len > 0 ? memchr(response.data, '\n', response.len) : NULL;
@@ -79,6 +79,7 @@ static void pass_on(const struct dashboard *dashboard, struct http_exchange *exc
     http_write(exchange, bytes_of(response.data, line_len));
     http_write(exchange, bytes_of_text(dashboard->editor ? "Phalanx-Editing: on\r\n"
                                                          : "Phalanx-Editing: off\r\n"));
+    http_write(exchange, bytes_of_text("Phalanx-Edit-Protocol: " CLI_EDIT_PROTOCOL "\r\n"));
     http_write(exchange, bytes_of(newline + 1, response.len - line_len));
 }
 

@@ -1,13 +1,13 @@
 #include "phalanx/monitoring/dashboard_edit.h"
 
 #include "base/failure.h"
-#include "base/text.h"
+#include "base/json.h"
 #include "phalanx/client/messages.h"
+#include "phalanx/monitoring/dashboard_failure.h"
 #include "phalanx/monitoring/dashboard_rollback.h"
 #include "phalanx/monitoring/dashboard_rollouts.h"
-#include "phalanx/shared/folder/commit.h"
+#include "phalanx/monitoring/dashboard_writes.h"
 
-#include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -17,28 +17,17 @@ struct cli_dashboard_editor {
     pthread_mutex_t mutex; /* protects the other fields */
     struct cli_caller *caller;
     struct cli_rollouts rollouts;
-    uint8_t value[LARGE_REQUEST_BYTES_MAX]; /* of the write in progress */
+    uint8_t body[LARGE_REQUEST_BYTES_MAX]; /* of the request in progress */
 };
 
 /* One request of the page. */
 struct edit {
     struct cli_dashboard_editor *editor;
     struct http_exchange *exchange;
-    struct bytes key;
-    int64_t revision;
-    int64_t readable_len; /* the parameter follow; 0: there is none */
+    int64_t revision; /* the parameter; 0: there is none */
 };
 
 /* ---- Responses ------------------------------------------------------------------------------- */
-
-static void respond_with_revision(const struct edit *edit, int code, int64_t revision) {
-    char body[64];
-    (void)snprintf(body, sizeof body, "{\"revision\":%" PRId64 "}\n", revision); /* it fits */
-    const struct http_response response = {.code = code,
-                                           .type = HTTP_JSON,
-                                           .body = bytes_of_text(body)};
-    http_respond(edit->exchange, &response);
-}
 
 static void respond_with_line(const struct edit *edit, int code, const char *text) {
     struct failure line = {0};
@@ -60,11 +49,23 @@ static struct text_writer *body_open(struct body *body) {
 }
 
 /* Closes the body. */
-static void respond_with_json(const struct edit *edit, struct body *body) {
+static void respond_with_json(const struct edit *edit, int code, struct body *body) {
     CHECK(fclose(body->w.out) == 0);
     http_respond(edit->exchange,
-                 &(struct http_response){200, HTTP_JSON, .body = bytes_of(body->text, body->len)});
+                 &(struct http_response){code, HTTP_JSON, .body = bytes_of(body->text, body->len)});
     free(body->text);
+}
+
+static void respond_with_revision(const struct edit *edit, int code, int64_t revision,
+                                  bool is_in_doubt) {
+    struct body body;
+    struct json j = {.w = body_open(&body)};
+    json_open(&j, nullptr, '{');
+    json_i64(&j, "revision", revision);
+    if (is_in_doubt)
+        json_bool(&j, "is_in_doubt", true);
+    json_close(&j, '}');
+    respond_with_json(edit, code, &body);
 }
 
 static int http_code_of(enum cli_exit end, enum rpc_code code) {
@@ -78,7 +79,7 @@ static int http_code_of(enum cli_exit end, enum rpc_code code) {
 static void respond_with_failure(const struct edit *edit, enum cli_exit end) {
     const struct cli_caller *caller = edit->editor->caller;
     enum rpc_code code = cli_caller_code(caller);
-    const char *text = cli_caller_failure(caller);
+    const char *text = cli_dashboard_failure(caller);
     if (code == RPC_OUT_OF_RANGE && strstr(text, CLI_HIDDEN_TEXT) != NULL)
         text = "that version is " CLI_HIDDEN_TEXT;
     else if (code == RPC_OUT_OF_RANGE)
@@ -92,88 +93,65 @@ static void respond_with_failure(const struct edit *edit, enum cli_exit end) {
 
 /* ---- Writes ---------------------------------------------------------------------------------- */
 
-static enum cli_exit begin_rollout(const struct edit *edit, struct bytes name, bool is_key) {
+static enum cli_exit begin_rollout(const struct edit *edit, struct bytes name, bool is_key,
+                                   int64_t readable_len) {
     struct cli_dashboard_editor *editor = edit->editor;
-    if (edit->readable_len == 0)
+    if (readable_len == 0)
         return CLI_EXIT_OK;
     return cli_rollouts_begin(&editor->rollouts, editor->caller, COMMAND, name, is_key,
-                              (size_t)edit->readable_len);
+                              (size_t)readable_len);
 }
 
-static void swap(const struct edit *edit, const struct cli_write *write) {
-    struct cli_commit commit = {COMMAND, write, .count = 1};
-    enum cli_exit end = begin_rollout(edit, edit->key, true);
+static void commit_writes(const struct edit *edit, struct cli_page_writes *w) {
+    struct cli_caller *caller = edit->editor->caller;
+    struct cli_commit commit = {COMMAND, w->writes, .count = w->count};
+    enum cli_exit end = cli_page_writes_copy_values(w, caller, COMMAND);
+    for (size_t i = 0; end == CLI_EXIT_OK && i < w->count; i++)
+        end = begin_rollout(edit, w->writes[i].key, true, w->readable_lens[i]);
     if (end == CLI_EXIT_OK)
-        end = cli_commit_one(&commit, edit->editor->caller, false);
-    bool is_written = end == CLI_EXIT_OK && !commit.has_conflict;
-    cli_rollouts_end(&edit->editor->rollouts, write, is_written ? 1 : 0, commit.revision);
+        end = cli_commit_all(&commit, caller, nullptr, 0);
+    cli_rollouts_end(&edit->editor->rollouts, w->writes, end == CLI_EXIT_OK ? w->count : 0,
+                     commit.revision);
     if (end == CLI_EXIT_OK)
-        respond_with_revision(edit, commit.has_conflict ? 409 : 200, commit.revision);
+        respond_with_revision(edit, 200, commit.revision, false);
+    else if (commit.has_conflict)
+        respond_with_revision(edit, 409, cli_page_writes_revision(w, caller, COMMAND),
+                              end == CLI_EXIT_UNKNOWN);
+    else if (commit.is_too_large)
+        respond_with_line(edit, 422,
+                          "these changes exceed the servers' REQUEST_BYTES_MAX or TXN_OPS_MAX for "
+                          "one revision");
+    else if (w->problem != nullptr)
+        respond_with_line(edit, 422, w->problem);
     else
         respond_with_failure(edit, end);
 }
 
-/* `lease` applies only if the key does not exist. */
-static void swap_value(const struct edit *edit, struct bytes value, int64_t lease) {
-    bool exists = edit->revision != 0;
-    swap(edit, &(struct cli_write){edit->key, value, edit->revision, .lease = exists ? 0 : lease,
-                                   .keeps_lease = exists});
-}
-
-static void serve_put(const struct edit *edit) {
-    struct bytes value;
-    int64_t lease = 0;
-    if (!http_number(edit->exchange, "lease", 16, &lease))
-        http_respond_text(edit->exchange, 400, "lease must be a hexadecimal ID\n");
-    else if (!http_read_body(edit->exchange, edit->editor->value, VALUE_BYTES_MAX, &value))
-        http_respond_text(edit->exchange, 400, "the value is incomplete, or larger than 1 MiB\n");
-    else if (!text_is_utf8(value) || memchr(value.data, '\0', value.len) != NULL)
-        http_respond_text(edit->exchange, 400, "the value is not text; use `phalanx put`\n");
+static void serve_commit(const struct edit *edit) {
+    struct cli_page_writes writes = {};
+    struct bytes body;
+    if (!http_read_body(edit->exchange, edit->editor->body, sizeof edit->editor->body, &body))
+        respond_with_line(edit, 400, "the changes are incomplete, or larger than 10 MiB");
+    else if (!cli_page_writes_parse(&writes, body))
+        respond_with_line(edit, 400, writes.problem);
     else
-        swap_value(edit, value, lease);
-}
-
-static void serve_delete(const struct edit *edit) {
-    swap(edit, &(struct cli_write){edit->key, .mod_revision = edit->revision, .is_delete = true});
-}
-
-/* The value does not pass through the browser, so its bytes are restored exactly. */
-static void serve_restore(const struct edit *edit) {
-    struct cli_dashboard_editor *editor = edit->editor;
-    struct kv_request request = {.operation = KV_RANGE, .range.span.key = edit->key};
-    struct kv_response response;
-    if (!http_number(edit->exchange, "at", 10, &request.range.revision) ||
-        request.range.revision == 0) {
-        http_respond_text(edit->exchange, 400, "at must be a revision\n");
-        return;
-    }
-    enum cli_exit end = cli_caller_etcd(editor->caller, COMMAND, &request, NULL, true, &response);
-    if (end != CLI_EXIT_OK) {
-        respond_with_failure(edit, end);
-        return;
-    }
-    const struct kv_item *old = response.result.items;
-    if (response.result.item_count == 0 || old->value.len > sizeof editor->value) {
-        http_respond_text(edit->exchange, 422, "the key has no value to restore there\n");
-        return;
-    }
-    if (old->value.len > 0) /* the response ends with the caller's next request */
-        memcpy(editor->value, old->value.data, old->value.len);
-    swap_value(edit, bytes_of(editor->value, old->value.len), old->lease);
+        commit_writes(edit, &writes);
+    arena_close(&writes.arena);
 }
 
 /* ---- A folder's rollback --------------------------------------------------------------------- */
 
-static void respond_with_rollback(const struct edit *edit, const struct cli_rollback *rollback) {
+static void respond_with_rollback(const struct edit *edit, const struct cli_rollback *rollback,
+                                  bool is_bare) {
     struct body body;
-    cli_rollback_print(rollback, body_open(&body));
-    respond_with_json(edit, &body);
+    cli_rollback_print(rollback, is_bare, body_open(&body));
+    respond_with_json(edit, 200, &body);
 }
 
 static enum cli_exit commit_rollback(const struct edit *edit, struct cli_rollback *rollback,
-                                     uint64_t digest) {
+                                     uint64_t digest, int64_t readable_len) {
     const struct cli_changes *changes = &rollback->changes;
-    enum cli_exit end = begin_rollout(edit, cli_place_path(&changes->target), false);
+    enum cli_exit end = begin_rollout(edit, cli_place_path(&changes->target), false, readable_len);
     if (end == CLI_EXIT_OK)
         end = cli_rollback_commit(rollback, edit->editor->caller, digest);
     cli_rollouts_end(&edit->editor->rollouts, changes->writes,
@@ -184,23 +162,28 @@ static enum cli_exit commit_rollback(const struct edit *edit, struct cli_rollbac
 static void roll_back(const struct edit *edit, bool is_preview) {
     struct cli_caller *caller = edit->editor->caller;
     struct cli_rollback rollback;
-    int64_t digest = 0;
-    int64_t until = 0;
+    char name[KEY_BYTES_MAX + 1];
+    struct bytes folder;
+    int64_t digest = 0, until = 0, readable_len = 0, bare = 0;
     if (edit->revision == 0 || !http_number(edit->exchange, "digest", 16, &digest) ||
         !http_number(edit->exchange, "until", 10, &until) ||
-        !cli_rollback_init(&rollback, COMMAND, edit->key)) {
+        !http_number(edit->exchange, "follow", 10, &readable_len) ||
+        !http_number(edit->exchange, "bare", 10, &bare) ||
+        !http_parameter(edit->exchange, "key", name, sizeof name, &folder) || folder.len == 0 ||
+        !cli_rollback_init(&rollback, COMMAND, folder)) {
         http_respond_text(edit->exchange, 400, "a rollback needs a folder and a revision\n");
         return;
     }
     rollback.revision = edit->revision;
     rollback.until = until;
-    enum cli_exit end = is_preview ? cli_rollback_preview(&rollback, caller)
-                                   : commit_rollback(edit, &rollback, (uint64_t)digest);
+    enum cli_exit end = is_preview
+                            ? cli_rollback_preview(&rollback, caller)
+                            : commit_rollback(edit, &rollback, (uint64_t)digest, readable_len);
     const char *message = rollback.changes.message.text;
     if (end == CLI_EXIT_OK)
-        respond_with_rollback(edit, &rollback);
+        respond_with_rollback(edit, &rollback, bare != 0);
     else if (end == CLI_EXIT_PRECONDITION)
-        respond_with_revision(edit, 409, rollback.changes.revision);
+        respond_with_revision(edit, 409, rollback.changes.revision, false);
     else if (message[0] != '\0')
         respond_with_line(edit, http_code_of(end, RPC_OK), message);
     else
@@ -221,7 +204,7 @@ static void serve_rollback(const struct edit *edit) {
 static void serve_hosts(const struct edit *edit) {
     struct body body;
     cli_rollouts_print(&edit->editor->rollouts, edit->revision, body_open(&body));
-    respond_with_json(edit, &body);
+    respond_with_json(edit, 200, &body);
 }
 
 /* ---- Requests -------------------------------------------------------------------------------- */
@@ -230,9 +213,10 @@ static const struct route {
     const char *path;
     void (*serve)(const struct edit *edit);
 } routes[] = {
-    {"/edit/put", serve_put},           {"/edit/delete", serve_delete},
-    {"/edit/restore", serve_restore},   {"/edit/preview", serve_preview},
-    {"/edit/rollback", serve_rollback}, {"/edit/hosts", serve_hosts},
+    {"/edit/commit", serve_commit},
+    {"/edit/preview", serve_preview},
+    {"/edit/rollback", serve_rollback},
+    {"/edit/hosts", serve_hosts},
 };
 
 static const struct route *find_route(const char *path) {
@@ -245,20 +229,18 @@ static const struct route *find_route(const char *path) {
 void cli_dashboard_editor_serve(struct cli_dashboard_editor *editor, struct http_exchange *exchange,
                                 const char *path) {
     const struct route *route = find_route(path);
-    char key[KEY_BYTES_MAX + 1], text[KV_MESSAGE_BYTES_MAX + 1];
+    char text[KV_MESSAGE_BYTES_MAX + 1];
     struct bytes message;
-    struct edit edit = {.editor = editor, .exchange = exchange, .revision = -1};
+    struct edit edit = {.editor = editor, .exchange = exchange};
     if (route == NULL) {
-        http_respond_text(exchange, 405, "only GET and HEAD are allowed for this path\n");
+        http_respond_text(
+            exchange, 405,
+            "the node that served this page runs another release than `phalanx dashboard`; use the "
+            "CLI of that release, or upgrade the node and reload the page\n");
         return;
     }
-    if (!http_parameter(exchange, "key", key, sizeof key, &edit.key) || edit.key.len == 0 ||
-        !http_number(exchange, "revision", 10, &edit.revision) || edit.revision < 0) {
-        http_respond_text(exchange, 400, "a write needs a key of 1 to 480 bytes, and a revision\n");
-        return;
-    }
-    if (!http_number(exchange, "follow", 10, &edit.readable_len)) {
-        http_respond_text(exchange, 400, "follow must be a number\n");
+    if (!http_number(exchange, "revision", 10, &edit.revision)) {
+        http_respond_text(exchange, 400, "revision must be a number\n");
         return;
     }
     if (!http_parameter(exchange, "message", text, sizeof text, &message)) {

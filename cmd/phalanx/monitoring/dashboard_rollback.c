@@ -137,7 +137,7 @@ static void put_value(struct json *j, const char *name, bool exists, struct byte
         json_null(j, name);
 }
 
-static void put_changes(struct json *j, const struct cli_changes *changes) {
+static void put_changes(struct json *j, const struct cli_changes *changes, bool is_bare) {
     json_hex(j, "digest", digest_of(changes));
     json_bool(j, "is_emptying", changes->skipped_count == changes->source->count);
     json_open(j, "changes", '[');
@@ -146,8 +146,11 @@ static void put_changes(struct json *j, const struct cli_changes *changes) {
         json_open(j, NULL, '{');
         json_hex_bytes(j, "key_hex", write->key);
         json_i64(j, "revision", write->mod_revision);
-        put_value(j, "old", write->mod_revision != 0, write->old_value);
-        put_value(j, "new", !write->is_delete, write->value);
+        put_value(j, "old", write->mod_revision != 0,
+                  is_bare ? (struct bytes){} : write->old_value);
+        put_value(j, "new", !write->is_delete, is_bare ? (struct bytes){} : write->value);
+        json_u64(j, "old_bytes", write->old_value.len);
+        json_u64(j, "new_bytes", write->value.len);
         json_close(j, '}');
     }
     json_close(j, ']');
@@ -163,13 +166,13 @@ static void put_differing(struct json *j, const struct bytes *keys, size_t count
     }
 }
 
-void cli_rollback_print(const struct cli_rollback *rollback, struct text_writer *w) {
+void cli_rollback_print(const struct cli_rollback *rollback, bool is_bare, struct text_writer *w) {
     const struct cli_changes *changes = &rollback->changes;
     struct json j = {.w = w};
     json_open(&j, NULL, '{');
     json_i64(&j, "revision", changes->revision);
     if (changes->is_dry_run)
-        put_changes(&j, changes);
+        put_changes(&j, changes, is_bare);
     json_open(&j, "differing", '[');
     put_differing(&j, changes->differing, changes->differing_count, "lease");
     put_differing(&j, rollback->overwritten, rollback->overwritten_count, "changed");

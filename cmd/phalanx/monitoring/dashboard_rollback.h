@@ -28,8 +28,8 @@ void cli_rollback_close(struct cli_rollback *rollback);
 enum cli_exit cli_rollback_preview(struct cli_rollback *rollback, struct cli_caller *caller);
 
 /* Prints the result of either as JSON: the keys that still differ afterward, and of a preview also
- * the changes and their digest. */
-void cli_rollback_print(const struct cli_rollback *rollback, struct text_writer *w);
+ * the changes and their digest. With `is_bare`, the values are left empty. */
+void cli_rollback_print(const struct cli_rollback *rollback, bool is_bare, struct text_writer *w);
 
 /* CLI_EXIT_PRECONDITION: the changes are no longer those of the digest, and nothing was written. */
 enum cli_exit cli_rollback_commit(struct cli_rollback *rollback, struct cli_caller *caller,

@@ -3,21 +3,28 @@
 #ifndef PHALANX_CLI_DASHBOARD_ROLLOUTS_H
 #define PHALANX_CLI_DASHBOARD_ROLLOUTS_H
 
-#include "phalanx/shared/folder/commit.h"
+#include "phalanx/monitoring/dashboard_writes.h"
 #include "phalanx/shared/rollout/writes.h"
 
 /* Each open page follows its last write. One more is for the write in progress. */
 constexpr size_t CLI_ROLLOUTS_MAX = 8 + 1;
 
-/* It starts zeroed, and must stay at its address. */
-struct cli_rollouts {
-    struct rollout_writes ring[CLI_ROLLOUTS_MAX];
-    size_t next;
-    bool has_begun; /* the write in progress */
+/* One write. Its keys may lie in different folders, so each key or folder is followed by itself. */
+struct cli_followed_write {
+    struct rollout_writes *parts[CLI_PAGE_WRITES_MAX];
+    size_t count;
+    int64_t revision; /* 0: it is in progress */
 };
 
-/* Call it just before a write of a key, or of keys in a folder. It fails only in an outage, as
- * cli_caller_etcd(). After any other failure, such as a denial, the write is not followed. */
+/* It starts zeroed. */
+struct cli_rollouts {
+    struct cli_followed_write ring[CLI_ROLLOUTS_MAX];
+    size_t next; /* the write in progress */
+};
+
+/* Call it just before a write, for each of its keys or for their folder. It fails only in an
+ * outage, as cli_caller_etcd(). After any other failure, such as a denial, that part is not
+ * followed. */
 enum cli_exit cli_rollouts_begin(struct cli_rollouts *rollouts, struct cli_caller *caller,
                                  const char *command, struct bytes name, bool is_key,
                                  size_t readable_len);
@@ -31,7 +38,7 @@ void cli_rollouts_end(struct cli_rollouts *rollouts, const struct cli_write *wri
  *     outcome        open, failing, failed or loaded, as in judgment.h; overwritten or
  *                    other_cluster, as in rollout.h; or unknown if the write is not followed
  *     total, loaded  numbers of hosts
- *     hosts          those that have not loaded it: name, state, phrase and output
+ *     hosts          those that have not loaded it: name, state, phrase and output; names may repeat
  *     left_out       a folder whose programs do not get the keys; optional
  *     problem        why the reports could not be read; optional */
 void cli_rollouts_print(struct cli_rollouts *rollouts, int64_t revision, struct text_writer *w);

@@ -9,8 +9,10 @@ const linkOf = ({ key_hex: hex, is_prefix: isPrefix }) => (isPrefix ? folderLink
 // Hexadecimal digits sort as their bytes do. An empty end is the end of all keys.
 const covers = (span, hex) => span.key_hex <= hex && (span.end_hex === '' || hex < span.end_hex);
 
-// Lists what a user without access to all keys may read.
-function showReadable(readable) {
+// Lists what a user without access to all keys may read. A name such as `shop` grants that key and the folder shop/.
+function showReadable(spans) {
+  const folders = new Set(spans.filter((span) => span.is_prefix).map((span) => span.key_hex));
+  const readable = spans.filter((span) => span.is_prefix || !folders.has(`${span.key_hex}2f`));
   byId('readable').hidden = readable[0]?.key_hex === '';
   setText(byId('readable-lead'), readable.length > 0 ? 'This user may read:' : 'This user may not read any key.');
   keep(byId('readable-spans'), readable, linkOf, (span) => element('a', { href: linkOf(span) }, nameOfHex(span.key_hex)), () => {});

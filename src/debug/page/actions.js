@@ -3,28 +3,21 @@
 import { fetchWhole } from './comparison.js';
 import { byId, setText } from './dom.js';
 import { isWholeText, obstacleOf } from './draft.js';
-import { folderLink, foldersOf, keyArgument } from './names.js';
+import { foldersOf, keyArgument } from './names.js';
 import { session } from './requests.js';
+import { reveal } from './reveal.js';
+import { listenForShortcuts } from './shortcuts.js';
 
 const SHORTCUTS = { '/': 'search-text', n: 'key-new', e: 'value-edit' };
-
-function onShortcut(event) {
-  const isTyping = event.target.matches('input:not([type=checkbox]), textarea, select');
-  if (isTyping || event.ctrlKey || event.metaKey || event.altKey || !Object.hasOwn(SHORTCUTS, event.key)) return;
-  const control = byId(SHORTCUTS[event.key]);
-  if (control.offsetParent === null) return; // it is hidden
-  event.preventDefault();
-  if (control.matches('input')) control.focus();
-  else control.click();
-}
 
 const folderOf = (place) => foldersOf(place.hex).at(-1) ?? '';
 
 /**
  * @param {ReturnType<import('./editor.js').createEditor>} editor
  * @param {import('./access.js').Access} access
+ * @param {() => Promise<void>} loadValue  loads the selected key again
  */
-export function createActions(editor, access) {
+export function createActions(editor, access, loadValue) {
   let place = null;
   let version = null; // the selected key's, once it is loaded
 
@@ -41,9 +34,10 @@ export function createActions(editor, access) {
   function draw() {
     const { canEdit } = session;
     document.body.classList.toggle('can-edit', canEdit === true);
-    byId('edit-off').hidden = canEdit !== false;
+    byId('edit-off').hidden = canEdit !== false || session.isOtherRelease;
+    byId('edit-other-release').hidden = !session.isOtherRelease;
     setText(byId('footer-mode'), canEdit ? 'Editing is on: the Data tab writes with your credentials.' : 'Read-only: nothing on this page changes the cluster.');
-    byId('value-edit').hidden = version === null || obstacleOf(version) !== '';
+    byId('value-edit').hidden = version === null || (!version.value_is_withheld && obstacleOf(version) !== '');
     setText(byId('value-edit'), version?.deleted ? 'Create' : 'Edit');
     byId('value-delete').hidden = version === null || version.deleted;
     if (place) drawPermission();
@@ -52,19 +46,23 @@ export function createActions(editor, access) {
   // The list has only the beginning of a long value, and the review needs all of it.
   async function restore(listed) {
     const [{ hex }, base] = [place, version];
-    const old = await fetchWhole(hex, listed);
-    if (!isWholeText(old)) throw new Error(`the page cannot show all of it. To read it, run: phalanx history ${keyArgument(hex)}`);
+    const old = listed.value_is_withheld ? listed : await fetchWhole(hex, listed);
+    if (!old.value_is_withheld && !isWholeText(old)) throw new Error(`the page cannot show all of it. To read it, run: phalanx history ${keyArgument(hex)}`);
     if (place?.hex === hex && base !== null) editor.restore(hex, base, old);
   }
 
-  byId('key-new').addEventListener('click', () => {
-    const folder = folderOf(place);
-    location.hash = folderLink(folder);
-    editor.create(folder);
-  });
-  byId('value-edit').addEventListener('click', () => editor.edit(place.hex, version));
+  // Editing a key shows it. Only then does the page know whether it can edit that value.
+  async function edit() {
+    const { hex } = place;
+    reveal.showValue(hex);
+    if (version.value_is_withheld && !version.deleted) await loadValue();
+    if (place.hex === hex && version !== null && obstacleOf(version) === '') editor.edit(hex, version);
+  }
+
+  byId('key-new').addEventListener('click', () => editor.create(folderOf(place)));
+  byId('value-edit').addEventListener('click', edit);
   byId('value-delete').addEventListener('click', () => editor.remove(place.hex, version));
-  document.addEventListener('keydown', onShortcut);
+  listenForShortcuts(SHORTCUTS);
 
   return {
     draw,

@@ -27,7 +27,7 @@ function rowsOf(kind, parts) {
       if (row === null) rows.push(row = element('div', { class: `row is-${kind}` }));
       const text = line.replace(/\n$/, '');
       if (part.kind === 'same') row.append(readableText(kind === 'same' || parts.length > 1 ? shortened(text) : text));
-      else row.append(element(part.kind, {}, text === '' ? '\u21b5' : readableText(text)));
+      else row.append(element(part.kind, {}, `${readableText(text)}${text === line ? '' : '\u21b5'}`));
       if (text !== line) row = null;
     }
   }
@@ -61,6 +61,13 @@ function comparable(oldValue, newValue) {
   return [oldValue, newValue].map((value) => (isAlike ? textOfValue(value, formats[0]) : value));
 }
 
+// A program may take a final newline as a part of a name or a password, and whole new lines have no symbol for it.
+function endingNoteOf(oldValue, newValue) {
+  const [had, has] = [oldValue, newValue].map((value) => value.endsWith('\n'));
+  if (had === has || newValue === '') return '';
+  return has ? '\u21b5 The new value ends with a newline.' : 'The new value no longer ends with a newline.';
+}
+
 /** @type {(oldValue: string, newValue: string) => HTMLElement} */
 export function createChanges(oldValue, newValue) {
   const parts = diffOf(...comparable(oldValue, newValue), linesOf);
@@ -77,6 +84,7 @@ export function createChanges(oldValue, newValue) {
     changedRows(hunk.del, hunk.ins).forEach((row) => view.append(row));
     Object.assign(hunk, { del: '', ins: '' });
   });
-  if (parts.length === 0) view.append(element('div', { class: 'row dim' }, 'The value is empty.'));
+  const note = parts.length === 0 ? 'The value is empty.' : endingNoteOf(oldValue, newValue);
+  if (note) view.append(element('div', { class: 'row dim' }, note));
   return view;
 }

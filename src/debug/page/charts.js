@@ -1,7 +1,7 @@
 // Figures over time. The line of the node that has most of it stands out, the others lie behind it.
 
 import { byId, element, setAttributes, setText } from './dom.js';
-import { bytes, count, milliseconds, perSecond, percent, timeLabel } from './format.js';
+import { bytes, count, milliseconds, perSecond, percent, shortName, timeLabel } from './format.js';
 import { lagOf } from './model.js';
 
 const HEIGHT = 118;
@@ -47,7 +47,7 @@ function lineOfNode(id, read, moments) {
     const node = status?.mesh.find((member) => member.id === id);
     return node ? known(read(node, status)) : null;
   });
-  return { name: id, values };
+  return { name: shortName(id), values };
 }
 
 // The main line comes last, and so lies above the others.

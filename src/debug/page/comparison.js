@@ -3,8 +3,9 @@
 
 import { createChanges } from './changes.js';
 import { element } from './dom.js';
+import { bytes } from './format.js';
 import { keyArgument } from './names.js';
-import { fetchBody, versionUrl } from './requests.js';
+import { fetchBody, viewUrl } from './requests.js';
 
 /** @typedef {import('./requests.js').Version} Version */
 
@@ -18,7 +19,7 @@ let queue = Promise.resolve(); // one request at a time, so that the status gets
 export async function fetchWhole(hex, version) {
   if (!version.value_is_cut) return version;
   if (!wholes.has(version)) {
-    const { version: whole } = await fetchBody(versionUrl(hex, version.revision + 1));
+    const { version: whole } = await fetchBody(`${viewUrl('version', hex, true)}&before=${version.revision + 1}`);
     if (!whole || whole.deleted) throw new Error('that version is no longer in the history');
     if (whole.hidden) throw new Error('that version is hidden from this user');
     wholes.set(version, whole);
@@ -27,6 +28,15 @@ export async function fetchWhole(hex, version) {
 }
 
 const noteOf = (...parts) => element('p', { class: 'dim' }, ...parts);
+
+/**
+ * In place of a comparison whose values the user has not asked for.
+ * @type {(older: Version, newer: Version) => HTMLElement}
+ */
+export function createSizeChange(older, newer) {
+  const sizes = [older, newer].filter(({ deleted }) => !deleted).map(({ value_bytes: size }) => bytes(size));
+  return noteOf(`${sizes.join(' \u2192 ')}, not shown`);
+}
 
 /**
  * For versions that have as much of their values as the node sends.

@@ -16,6 +16,8 @@ import { createMirrors, createMirrorsAlert } from './mirrors.js';
 import { folderLink, foldersOf, keyLink, nameOfHex, readPlace } from './names.js';
 import { createOutcome } from './outcome.js';
 import { fetchBody, fetchVersionAfter, session } from './requests.js';
+import { createValuesSwitch, reveal } from './reveal.js';
+import { createReview } from './review.js';
 import { createRevisions } from './revisions.js';
 import { createRollback } from './rollback.js';
 import { OLD_MS, createScans } from './scans.js';
@@ -85,9 +87,10 @@ function showAsOf(revision) {
 export function createData(leftTab) {
   const access = createAccess();
   const outcome = createOutcome(showWrite);
-  const editor = createEditor(access, { changed: () => lists.forEach((list) => list.draw()), saved: onSaved, discarded: onDiscarded, visit });
-  const rollback = createRollback(onRolledBack);
-  const actions = createActions(editor, access);
+  const review = createReview(() => editor.draw());
+  const editor = createEditor(access, review, { changed: () => lists.forEach((list) => list.draw()), saved: onSaved, visit });
+  const rollback = createRollback(review, onRolledBack);
+  const actions = createActions(editor, access, () => loadPanel(value, newest));
   const [tree, search] = [createTree(editor.hasDraft, () => present), createSearch(editor.hasDraft)];
   const lists = [tree, search];
   const value = createValue((hex, version, revision) => {
@@ -133,9 +136,9 @@ export function createData(leftTab) {
       showNote(panel, null, false);
       return null;
     }
-    const [beganAtMs, state] = [performance.now(), present];
-    const { body, error } = await (panel.fetch?.(place) ?? fetchBody(panel.url(place))).then((body) => ({ body }), (error) => ({ error }));
-    if (number !== newest) return null;
+    const [beganAtMs, state, url] = [performance.now(), present, panel.url?.(place)];
+    const { body, error } = await (panel.fetch?.(place) ?? fetchBody(url)).then((body) => ({ body }), (error) => ({ error }));
+    if (number !== newest || url !== panel.url?.(place)) return null; // or the user has asked for other values
     if (panel.isScan) scans.record(panel, beganAtMs, error ? {} : { state, revision: body.revision });
     if (error) {
       showNote(panel, `Failed to load: ${error.message}.`, false);
@@ -203,20 +206,21 @@ export function createData(leftTab) {
   }
 
   // Loads everything again, once this node has applied the revision.
-  async function showRevision(hex, revision) {
+  async function showRevision(hex, revision, mayRestore) {
     newest += 1;
     dueAtMs = Infinity;
-    await fetchVersionAfter(hex, revision);
+    await fetchVersionAfter(hex, revision, false);
     if (place) await load({ isRefresh: true });
     await tree.reveal();
-    search.repeat();
+    await (mayRestore ? search.followRestore : search.repeat)();
   }
 
   // Shows the written version at once.
-  function showWrite(hex, version) {
-    value.noteWrite(hex, version);
-    if (place?.isKey && place.hex === hex) showNote(value, value.show({ revision: 0 }, place), true);
-    showRevision(hex, version.revision);
+  function showWrite(written) {
+    const { keys, revision } = written;
+    value.noteWrite(written);
+    if (place?.isKey && keys.some(({ hex }) => hex === place.hex)) showNote(value, value.show({ revision: 0 }, place), true);
+    showRevision(keys[0].hex, revision, keys.some(({ before }) => before.deleted));
   }
 
   // A hiding changes no revision, so only this finds it. It also loads what the user has added to the lists.
@@ -231,16 +235,16 @@ export function createData(leftTab) {
     follow();
   }
 
-  function onSaved(change) {
-    outcome.saved(change);
-    if (change.wasInSight && place && location.hash !== keyLink(change.hex)) visit(keyLink(change.hex));
-    if (change.wasInSight) outcome.focus();
-    showWrite(change.hex, change.after);
-  }
-
-  function onDiscarded(draft) {
-    outcome.discarded(draft);
-    outcome.focus();
+  // A new key's form is at its folder. The user has typed that value, so its page shows it.
+  function onSaved(written) {
+    const [{ hex, before }] = written.keys;
+    if (written.keys.length === 1 && before.deleted && place && !place.isKey && written.isOwn) {
+      if (!written.keys[0].after.value_is_withheld) reveal.showValue(hex);
+      visit(keyLink(hex));
+    }
+    outcome.saved(written);
+    if (written.isOwn || !document.activeElement.matches('textarea, input')) outcome.focus();
+    showWrite(written);
   }
 
   // Undo is another rollback, of that one revision, with its own review.
@@ -249,19 +253,31 @@ export function createData(leftTab) {
     outcome.rolledBack(result, () => rollback.begin({ hex, at: revision - 1, until: revision }));
     outcome.focus();
     revisions.fold();
-    showRevision(hex, revision);
+    showRevision(hex, revision, true);
   }
 
   function enter(wasOpen) {
     showCrumbs(place);
+    byId('tab-data').href = location.hash;
     byId('data').classList.toggle('has-key', place.isKey);
     editor.select(place.isKey ? keyLink(place.hex) : folderLink(place.hex));
     actions.select(place);
     lists.forEach((list) => list.select(place));
     // The link that was followed may be gone or hidden now, and the keyboard's focus with it.
-    const keepsFocus = document.activeElement.closest('#explorer, #editor') && document.activeElement.offsetParent !== null;
+    const keepsFocus = document.activeElement.closest('#explorer, #editor, #review') && document.activeElement.offsetParent !== null;
     if (wasOpen && !keepsFocus) byId('crumbs').focus();
     window.scrollTo(0, 0);
+  }
+
+  // Takes all that was loaded off the screen at once, because its values may no longer be wanted.
+  function loadPlace() {
+    newest += 1;
+    scans.clear();
+    revisions.fold();
+    versions.fold();
+    ['scan', ...[mirrors, values, revisions, folders, locks, leases, value, versions].flatMap(({ ids }) => ids)].forEach((id) => { byId(id).hidden = true; });
+    if (!place) return;
+    if (place.isKey && editor.isEditing(place.hex)) reveal.showValue(place.hex);
     if (status?.key_browser) showNote(firstPanel(), 'Loading\u2026', false);
     if (status?.key_browser && shown !== null) load();
     else update();
@@ -270,12 +286,8 @@ export function createData(leftTab) {
   function follow() {
     const wasOpen = place !== null;
     place = readPlace(location.hash);
-    newest += 1;
-    scans.clear();
-    rollback.leave();
-    revisions.fold();
-    versions.fold();
-    ['scan', ...[mirrors, values, revisions, folders, locks, leases, value, versions].flatMap(({ ids }) => ids)].forEach((id) => { byId(id).hidden = true; });
+    reveal.hideOtherKeys(place?.isKey ? place.hex : null);
+    review.leave();
     showTab(place !== null);
     if (place) {
       enter(wasOpen);
@@ -283,8 +295,19 @@ export function createData(leftTab) {
       leftTab();
       byId(location.hash.slice(1))?.scrollIntoView();
     }
+    loadPlace();
   }
 
+  createValuesSwitch(() => {
+    review.followSwitch();
+    editor.draw();
+    loadPlace();
+  });
+  byId('value-show').addEventListener('click', () => {
+    reveal.showHistory(place.hex);
+    versions.fold();
+    load();
+  });
   byId('data-refresh').addEventListener('click', refresh);
   byId('scan-start').addEventListener('click', () => load({ isScanWanted: true }));
   window.addEventListener('hashchange', follow);

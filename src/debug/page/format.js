@@ -8,6 +8,14 @@ const isKnown = (value) => value !== null && value !== undefined && !Number.isNa
 
 const grouped = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 
+const LABEL_LENGTH_MAX = 20;
+
+// For a label that cannot wrap. Machines' names often differ only at their end.
+export function shortName(name, most = LABEL_LENGTH_MAX) {
+  const half = Math.floor((most - 1) / 2);
+  return name.length <= most ? name : `${name.slice(0, half)}\u2026${name.slice(-half)}`;
+}
+
 export function count(value) {
   return isKnown(value) ? grouped.format(value) : UNKNOWN;
 }

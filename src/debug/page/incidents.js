@@ -18,6 +18,15 @@ function timeOf(fact, nowMs) {
   return `${span}, ${duration(Math.max(nowMs - untilMs, 0))} ago`;
 }
 
+const endOf = ({ facts }) => Math.max(...facts.map((fact) => fact.until_ms));
+
+// The worst come first, but the newest must not be folded away behind them.
+function withNewestInSight(incidents) {
+  const ends = incidents.map(endOf);
+  const index = ends.indexOf(Math.max(...ends));
+  return index < FOLDED_MAX ? incidents : [incidents[index], ...incidents.toSpliced(index, 1)];
+}
+
 function createIncident() {
   return element('li', {}, element('span', { class: 'mark', 'aria-hidden': 'true' }), element('a'),
     element('span', { class: 'dim' }), element('p', { class: 'note' }));
@@ -39,7 +48,7 @@ function cutsOf({ members, incidents, incident_count: total }) {
   const ids = members.filter(({ is_cut: isCut }) => isCut).map(({ id }) => id);
   return [
     ids.length > 0 && `The oldest records of ${ids.join(', ')} are omitted.`,
-    total > incidents.length && `These are the worst ${incidents.length} of ${total} incidents. Choose a shorter time to see the others.`,
+    total > incidents.length && `These are the newest and the worst of ${total} incidents. Choose a shorter time to see the others.`,
   ].filter(Boolean);
 }
 
@@ -73,7 +82,7 @@ export function createIncidents(go) {
 
   function draw() {
     const { cluster, atMs, nowMs, range } = shown;
-    const incidents = cluster.incidents.filter(({ facts: [worst] }) => atMs === null || worst.until_ms < atMs);
+    const incidents = withNewestInSight(cluster.incidents.filter(({ facts: [worst] }) => atMs === null || worst.until_ms < atMs));
     const gaps = [...gapsOf(cluster, 'records'), ...cutsOf(cluster)];
     byId('earlier').hidden = incidents.length === 0 && gaps.length === 0;
     keep(list, isExpanded ? incidents : incidents.slice(0, FOLDED_MAX), ({ facts: [worst] }) => `${worst.name} ${worst.about} ${worst.from_ms}`,

@@ -2,7 +2,9 @@
 
 import { byId, element } from './dom.js';
 import { UNKNOWN, count, dayAndClock, duration } from './format.js';
-import { keyCell, nameOfHex, percentEncoded, visible } from './names.js';
+import { keyCell, nameOfHex, visible } from './names.js';
+import { viewUrl } from './requests.js';
+import { reveal } from './reveal.js';
 import { createTable } from './table.js';
 
 function ttl({ granted_ttl_s: granted, remaining_ttl_s: remaining }) {
@@ -26,7 +28,7 @@ const LOCK_COLUMNS = [
   { name: 'lock', head: 'lock', cell: ({ lock }) => nameOfHex(lock.key_hex) },
   { name: 'place', head: 'position', cell: ({ lock, position, granted_ttl_s: ttlS }) => (position === 0 ? { text: ttlS > 0 ? 'holder' : 'possible holder', mark: '\u25cf', tone: 'good' } : `${position} of ${lock.waiting}`) },
   { name: 'key', head: 'key', cell: (row) => keyCell(row) },
-  { name: 'value', head: 'value', cell: ({ value }) => visible(value) || UNKNOWN },
+  { name: 'value', head: 'value', cell: ({ value = '' }) => visible(value) || UNKNOWN },
   { name: 'client', head: 'client', cell: (row) => clientOf(row) || UNKNOWN },
   { name: 'since', head: 'since', cell: since },
   { name: 'ttl', head: 'TTL', cell: ttl },
@@ -56,7 +58,7 @@ export function createLocks() {
   return {
     ids: ['locks'],
     hasTtl: () => hasTtl(rows),
-    url: ({ hex }) => `debug/data?view=locks&prefix=${percentEncoded(hex)}`,
+    url: ({ hex }) => viewUrl('locks', hex, reveal.showsAll()),
     show({ locks, more }) {
       rows = locks.flatMap((lock) => lock.queue.map((row, position) => ({ ...row, lock, position })));
       update(rows);

@@ -1,7 +1,7 @@
 // Round-trip times, from the row's node to the column's.
 
 import { byId, element, keep, setAttributes, setText } from './dom.js';
-import { UNKNOWN, ago, number } from './format.js';
+import { UNKNOWN, ago, number, shortName } from './format.js';
 import { SILENT_MS, relayOf } from './model.js';
 
 const NAME_LENGTH_MAX = 8;
@@ -28,7 +28,7 @@ function share(from, to, largest) {
 function labelsOf(nodes) {
   const regions = new Set(nodes.map((node) => node.region).filter(Boolean));
   const isLong = nodes.some((node) => node.id.length > NAME_LENGTH_MAX);
-  return (node) => (isLong && regions.size === nodes.length ? node.region : node.id);
+  return (node) => (isLong && regions.size === nodes.length ? node.region : shortName(node.id, NAME_LENGTH_MAX + 3));
 }
 
 function updateHeading(cell, scope, text, title) {

@@ -94,7 +94,8 @@ const COLUMNS = [
   { name: 'output', head: 'last output', cell: ({ output }) => visible(output, '\n\t') || UNKNOWN },
 ];
 
-const hasFailed = ({ state }) => state.rank === BAD.rank;
+const hasFailed = ({ state, isUntried }) => state.rank === BAD.rank && !isUntried;
+const hasNotTried = ({ isUntried }) => isUntried;
 const isMarkedBehind = ({ state }) => state.rank === BEHIND.rank;
 const hasLoaded = ({ state }) => state.rank === GOOD.rank;
 
@@ -171,9 +172,10 @@ function loadedText(hosts) {
 // As in the CLI, a host with several mirrors counts once, by its worst state. The rows are sorted by rank.
 function summaryOf(rows) {
   const hosts = [...new Map([...rows].reverse().map((row) => [row.host, row])).values()];
-  const [failed, behind, loaded] = [hasFailed, isMarkedBehind, hasLoaded].map((test) => hosts.filter(test));
-  const openCount = hosts.length - failed.length - behind.length - loaded.length;
+  const [failed, untried, behind, loaded] = [hasFailed, hasNotTried, isMarkedBehind, hasLoaded].map((test) => hosts.filter(test));
+  const openCount = hosts.length - failed.length - untried.length - behind.length - loaded.length;
   const parts = [plural(hosts.length, 'host'), `${count(failed.length)} failed`];
+  if (untried.length > 0) parts.push(`${count(untried.length)} did not try the change`);
   if (behind.length > 0) parts.push(`${count(behind.length)} behind`);
   if (openCount > 0) parts.push(`${count(openCount)} without a verdict`);
   if (loaded.length > 0) parts.push(loadedText(loaded));
@@ -252,7 +254,7 @@ export function createMirrorsAlert() {
   // Returns whether it is final.
   async function look() {
     const rows = await fetchRows();
-    showAlert(rows.filter(hasFailed), rows.filter(({ lag }) => lag === 'overdue'), rows.length);
+    showAlert(rows.filter(hasFailed), rows.filter((row) => row.lag === 'overdue' || hasNotTried(row)), rows.length);
     return !rows.some(isInGrace);
   }
 

@@ -6,6 +6,9 @@ import { plural } from './format.js';
 // A node says how it is once a second.
 export const SILENT_MS = 3000;
 
+// A node that has just started finds the others, and their leader, within this time.
+const CONNECTING_MS = 5000;
+
 // The same moment on the node's own page; null for the one that sent this page, and where none is known.
 // Through `phalanx dashboard`, whose path is a token, the other nodes' pages are out of reach.
 export const pageOf = ({ self, http_address: address }) => (self || !address || location.pathname !== '/' ? null : `http://${address}/${location.search}`);
@@ -131,6 +134,8 @@ function health({ status, findings }) {
   const why = isKnown ? findings[0] : { text: whyNoLeader(status), section: 'topology' };
   if (!node.sound) return { tone: 'bad', word: 'Stalled', text: `the main thread of ${node.id} is not responding` };
   if (cluster.voters === 0) return { tone: 'warn', word: 'Waiting', ...why };
+  const isConnecting = node.uptime_ms < CONNECTING_MS && (!status.leader_id || cluster.voters_in_reach < cluster.quorum);
+  if (isConnecting) return { tone: 'warn', word: 'Starting', text: `${node.id} has just started, and is looking for the leader`, section: 'topology' };
   if (!writes.ok && cluster.voters_in_reach < cluster.quorum) return { tone: 'bad', word: 'No quorum', isOutage: true, ...why };
   if (!status.leader_id) return { tone: 'bad', word: 'No leader', isOutage: true, ...why };
   if (!writes.ok) return { tone: 'bad', word: 'Puts refused', ...whyRefused(status, findings, writes.reason) };

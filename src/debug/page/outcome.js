@@ -1,11 +1,11 @@
-// The bar that reports this page's last change, follows it to the hosts (rollout.js), and offers to undo it. Undo is a
-// compare-and-swap too, so it never overwrites a later change.
+// The bar that reports this page's last change, follows it to the hosts (rollout.js), and offers to undo it. Undo is one
+// guarded transaction too, so it never overwrites a later change, and reverts all keys or none.
 
+import { commitChanges, differsFrom } from './commit.js';
 import { byId, element, setAttributes } from './dom.js';
 import { count, dayAndClock } from './format.js';
 import { clientOf } from './locks.js';
 import { folderLink, keyLink, nameOfHex, visible } from './names.js';
-import { ABSENT, fetchVersionAfter, sendChange } from './requests.js';
 import { createRollout } from './rollout.js';
 
 /** @typedef {import('./requests.js').Version} Version */
@@ -23,12 +23,7 @@ export function describeChange(version) {
   return `It was ${version.deleted ? 'deleted' : 'written'}${client && ` by ${client}`}${when}, in revision ${version.revision}${why}.`;
 }
 
-// Returns the key's newest version, or null if the node cannot show it, and a sentence about its author.
-export async function fetchAuthor(hex, revision) {
-  const body = await fetchVersionAfter(hex, revision);
-  const version = body && (body.version ?? ABSENT);
-  return { version, author: version ? describeChange(version) : 'This node cannot show that change yet.' };
-}
+export const UNKNOWN_CHANGE = 'This node cannot show that change yet.';
 
 /** @type {(error: Error & {isInDoubt: boolean}) => string} */
 export const describeFailure = ({ isInDoubt, message }) => `${isInDoubt ? 'The write may or may not have been applied' : 'Nothing was written'}: ${message}.`;
@@ -57,63 +52,59 @@ export const describeDiffering = (differing, most) => Object.entries(REASONS).fl
   return names.length > 0 ? [`${lead}: ${names.slice(0, most).join(', ')}${rest}.`] : [];
 });
 
-const hasValueOf = (version, other) => (other.deleted ? version.deleted : !version.deleted && version.value === other.value && version.value_bytes === other.value_bytes);
+function verbOf(keys) {
+  if (keys.every(({ after }) => after.deleted)) return 'Deleted';
+  return keys.every(({ before }) => before.deleted) ? 'Created' : 'Saved';
+}
 
-const verbOf = ({ before, after }) => (after.deleted ? 'Deleted' : before.deleted ? 'Created' : 'Saved');
+const linkTo = (href, hex) => element('a', { href }, nameOfHex(hex));
 
-/**
- * Calls undone() with the version that an undo has written.
- * @param {(hex: string, version: Version) => void} undone
- */
+function linksTo(keys) {
+  const links = keys.slice(0, BAR_NAMES_MAX).flatMap(({ hex }, i) => [i > 0 ? ', ' : '', linkTo(keyLink(hex), hex)]);
+  return keys.length > BAR_NAMES_MAX ? [...links, `, and ${count(keys.length - BAR_NAMES_MAX)} more`] : links;
+}
+
+/** @param {(written: import('./commit.js').Written) => void} undone */
 export function createOutcome(undone) {
   const rollout = createRollout();
   let offered = null; // what Undo does
   let isUndoing = false;
 
   // `revision` is that of the write whose hosts the bar follows.
-  function say(link, lead, rest, { offer = null, tone = null, revision = null } = {}) {
+  function say(lead, links, rest, { offer = null, tone = null, revision = null } = {}) {
     offered = offer;
-    rollout.follow(revision ? { hex: link.hex, revision } : null);
+    rollout.follow(revision);
     setAttributes(byId('outcome'), { hidden: false, 'data-tone': tone });
-    byId('outcome-text').replaceChildren(`${lead} `, element('a', { href: link.href }, nameOfHex(link.hex) || 'a new key'), rest);
+    byId('outcome-text').replaceChildren(`${lead} `, ...links, rest);
     byId('outcome-undo').hidden = offer === null;
   }
 
-  const sayOfKey = (hex, ...words) => say({ hex, href: keyLink(hex) }, ...words);
-
-  // The write that is in the way may be an earlier attempt, whose response was lost.
-  async function explainConflict({ hex, before }, revision, isInDoubt) {
-    const { version, author } = await fetchAuthor(hex, revision);
-    if (version && hasValueOf(version, before)) {
-      sayOfKey(hex, 'The change of', ` is undone. ${author}`, { revision: version.revision });
-      undone(hex, version);
-    } else {
-      sayOfKey(hex, isInDoubt ? 'The earlier attempt may have been applied:' : 'Not undone:', ` has changed again. ${author}`, { tone: 'bad' });
-    }
+  function sayUndone(written) {
+    const { keys, revision, isOwn } = written;
+    const lock = keys.some(({ before, after }) => after.is_lock && before.deleted) ? ' If others wait for this lock, the key is now behind them.' : '';
+    if (isOwn) say('Undid the change of', linksTo(keys), ` in revision ${revision}.${lock}`, { revision });
+    else say('The change of', linksTo(keys), ` is undone. ${describeChange(keys[0].after)}`, { revision });
+    undone(written);
   }
 
-  async function undo(change, wasInDoubt = false) {
-    const { hex, before, after } = change;
+  function sayNotUndone(changes, { versions, isInDoubt }) {
+    const index = Math.max(versions?.findIndex((version, i) => differsFrom(version, changes[i].base)) ?? 0, 0);
+    const links = linksTo(versions ? [changes[index]] : changes);
+    const rest = versions ? describeChange(versions[index]) : UNKNOWN_CHANGE;
+    const others = changes.length > 1 && !isInDoubt ? ' No key was changed back.' : '';
+    say(isInDoubt ? 'The earlier attempt may have been applied:' : 'Not undone:', links, ` has changed again. ${rest}${others}`, { tone: 'bad' });
+  }
+
+  async function undo(written, wasInDoubt = false) {
+    const changes = written.keys.map(({ hex, before, after }) => ({ hex, base: after, target: { ...before, last_revision: written.revision - 1 } }));
     try {
-      const { isConflict, revision } = await sendChange({ hex, base: after, target: before, at: after.revision - 1 });
-      if (isConflict) {
-        await explainConflict(change, revision, wasInDoubt);
-      } else {
-        const lock = before.is_lock && after.deleted ? ' If others wait for this lock, the key is now behind them.' : '';
-        sayOfKey(hex, 'Undid the change of', ` in revision ${revision}.${lock}`, { revision });
-        undone(hex, { ...before, revision, at_ms: null, message: '' });
-      }
+      const verdict = await commitChanges(changes, { isInDoubt: wasInDoubt });
+      if (verdict.written) sayUndone(verdict.written);
+      else sayNotUndone(changes, verdict);
     } catch ({ message, isInDoubt: isNowInDoubt }) {
       const isInDoubt = wasInDoubt || isNowInDoubt;
-      sayOfKey(hex, 'Undo of', ` failed. ${describeFailure({ isInDoubt, message })}`, { offer: () => undo(change, isInDoubt), tone: 'bad' });
+      say('Undo of', linksTo(changes), ` failed. ${describeFailure({ isInDoubt, message })}`, { offer: () => undo(written, isInDoubt), tone: 'bad' });
     }
-  }
-
-  // The draft may have to wait for another one at its place.
-  function revive({ hex, link, bringBack }) {
-    const offer = () => revive({ hex, link, bringBack });
-    if (bringBack()) byId('outcome').hidden = true;
-    else say({ hex, href: link }, 'Save or discard the newer draft of', ' first.', { offer, tone: 'bad' });
   }
 
   byId('outcome-undo').addEventListener('click', async (event) => {
@@ -132,21 +123,20 @@ export function createOutcome(undone) {
     see: rollout.see,
     // Undo then follows the key's link. It does not get the focus itself, or a second Enter would undo the change.
     focus: () => byId('outcome-text').focus({ preventScroll: true }),
-    /** @param {import('./editor.js').Change} change */
-    saved(change) {
-      const { revision } = change.after;
-      if (change.isOwn) sayOfKey(change.hex, verbOf(change), ` in revision ${revision}.`, { offer: () => undo(change), revision });
-      else sayOfKey(change.hex, 'The change is applied to', `. ${describeChange(change.after)}`, { revision });
+    /** @param {import('./commit.js').Written} written */
+    saved(written) {
+      const { keys, revision, isOwn } = written;
+      const options = { offer: () => undo(written), revision };
+      if (isOwn) say(verbOf(keys), linksTo(keys), ` in revision ${revision}.`, options);
+      else say('The change is applied to', linksTo(keys), `. ${describeChange(keys[0].after)}`, options);
     },
-    /** @param {import('./editor.js').Discarded} draft */
-    discarded: (draft) => say({ hex: draft.hex, href: draft.link }, 'Discarded the draft of', '.', { offer: () => revive(draft) }),
     /** @type {(result: import('./rollback.js').Result, offer: () => void) => void} */
     rolledBack({ hex, at, until, revision, differing, author }, offer) {
       const isPartial = differing.length > 0;
       const lead = until ? `${isPartial ? 'Partly undid' : 'Undid'} revision ${until} of` : isPartial ? 'Partly rolled' : 'Rolled';
       const target = until ? '' : ` back to revision ${at}`;
       const sentences = [author ? `${target}. ${author}` : `${target}, in revision ${revision}.`, ...describeDiffering(differing, BAR_NAMES_MAX)];
-      say({ hex, href: folderLink(hex) }, lead, sentences.join(' '), { offer: author ? null : offer, tone: isPartial ? 'warn' : null, revision });
+      say(lead, [linkTo(folderLink(hex), hex)], sentences.join(' '), { offer: author ? null : offer, tone: isPartial ? 'warn' : null, revision });
     },
   };
 }

@@ -1,23 +1,15 @@
 // A folder's recent changes, as `phalanx log` lists them: the newest revision first, and each change with its diff.
 
-import { loadComparison } from './comparison.js';
+import { createSizeChange, loadComparison } from './comparison.js';
 import { byId, element, keep, setText } from './dom.js';
 import { count, iso } from './format.js';
 import { clientOf, createMessage } from './locks.js';
-import { keyCell, percentEncoded } from './names.js';
+import { percentEncoded } from './names.js';
 import { PART_ROWS, moreText } from './parts.js';
-import { ABSENT, fetchBody } from './requests.js';
+import { ABSENT, fetchBody, viewUrl } from './requests.js';
+import { reveal } from './reveal.js';
+import { createKeyChange } from './review.js';
 import { createHiddenNote, deletionOf } from './versions.js';
-
-/**
- * One key's change, under a line that names it.
- * @type {(change: {key_hex: string, key_is_cut?: boolean}, action: string, diff: HTMLElement) => HTMLElement}
- */
-export function createKeyChange(change, action, diff) {
-  const { text, href } = keyCell(change);
-  const name = element('p', {}, element('a', { href }, text), element('span', { class: 'dim' }, action));
-  return element('div', { class: 'change' }, name, diff);
-}
 
 // The old value was in force until the revision before.
 function createChange(change) {
@@ -25,13 +17,14 @@ function createChange(change) {
   const newer = change.new ? { ...change.new, revision: change.revision } : ABSENT;
   const action = change.new ? (change.old ? 'updated' : 'created') : deletionOf(change);
   if (change.hidden) return createKeyChange(change, action, createHiddenNote('The values are'));
+  if (!reveal.showsAll()) return createKeyChange(change, action, createSizeChange(older, newer));
   const diff = change.key_is_cut ? element('p', { class: 'dim' }, 'The key is too long for this page.') : loadComparison(change.key_hex, older, newer);
   return createKeyChange(change, action, diff);
 }
 
 // ---- Pages
 
-const urlOf = (hex, query = '') => `debug/data?view=changes&prefix=${percentEncoded(hex)}${query}`;
+const urlOf = (hex, query = '') => viewUrl('changes', hex, reveal.showsAll()) + query;
 const startQueryOf = (body) => `&start=${percentEncoded(body.next_hex)}`;
 
 // A page as { rows, older }. A row is { revision, changes, restCount, rest }. `older` and `rest` are the queries that

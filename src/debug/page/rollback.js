@@ -2,14 +2,14 @@
 // changes as `phalanx cp -rev -delete` does, and only if they are still those of the review.
 
 import { createChanges } from './changes.js';
-import { createComparison } from './comparison.js';
-import { byId, element, setAttributes, setText } from './dom.js';
-import { count, plural } from './format.js';
+import { createComparison, createSizeChange } from './comparison.js';
+import { byId, element, setText } from './dom.js';
+import { plural } from './format.js';
 import { keyArgument, nameOfHex } from './names.js';
-import { describeDiffering, describeFailure, describeRefusal, fetchAuthor } from './outcome.js';
+import { UNKNOWN_CHANGE, describeChange, describeDiffering, describeFailure, describeRefusal } from './outcome.js';
 import { PART_ROWS, showInParts } from './parts.js';
-import { ABSENT, fetchRollback, sendRollback } from './requests.js';
-import { createKeyChange } from './revisions.js';
+import { ABSENT, fetchRollback, fetchVersionAfter, sendRollback } from './requests.js';
+import { changeActionOf, createKeyChange, describeChanges } from './review.js';
 
 /**
  * @typedef {object} Goal
@@ -23,171 +23,161 @@ import { createKeyChange } from './revisions.js';
  * @typedef {Goal & {revision: number, differing: object[], author?: string}} Result
  */
 
-const actionOf = (change) => (change.new === null ? 'delete' : change.old === null ? 'create' : 'update');
+// ---- The plan
 
-function summaryOf({ changes, differing }) {
-  const counts = ['update', 'create', 'delete']
-    .map((action) => [action, changes.filter((change) => actionOf(change) === action).length])
-    .filter(([, number]) => number > 0)
-    .map(([action, number]) => `${count(number)} to ${action}`);
-  const nothing = differing.length > 0 ? 'This can change no key.' : 'The folder already has these values.';
-  const lead = changes.length === 0 ? nothing : `This changes ${plural(changes.length, 'key')} in one revision: ${counts.join(', ')}.`;
-  return [lead, ...describeDiffering(differing, PART_ROWS)].join(' ');
+const sideOf = (value, size) => (value === null ? ABSENT : { ...ABSENT, deleted: false, value, value_bytes: size });
+
+async function fetchPlan(goal, hasValues) {
+  const plan = await fetchRollback(goal, hasValues);
+  const changeOf = (one) => ({ hex: one.key_hex, revision: one.revision, base: sideOf(one.old, one.old_bytes), target: sideOf(one.new, one.new_bytes) });
+  return { ...plan, hasValues, changes: plan.changes.map(changeOf) };
 }
 
-const createDiff = (change) => (change.old === change.new
-  ? element('p', { class: 'dim' }, 'The value stays, and the key becomes permanent again.')
-  : createChanges(change.old ?? '', change.new ?? ''));
+function summaryOf({ changes, differing }) {
+  const nothing = differing.length > 0 ? 'This can change no key.' : 'The folder already has these values.';
+  return [changes.length === 0 ? nothing : describeChanges(changes), ...describeDiffering(differing, PART_ROWS)].join(' ');
+}
 
-const createRow = (change) => createKeyChange(change, actionOf(change), createDiff(change));
+function createDiff({ base, target }, hasValues) {
+  if (!hasValues) return createSizeChange(base, target);
+  const isSame = base.deleted === target.deleted && base.value === target.value;
+  return isSame ? element('p', { class: 'dim' }, 'The value stays, and the key becomes permanent again.') : createChanges(base.value, target.value);
+}
+
+function rollbackViewOf({ goal: { hex, at, until }, plan, problem, isSaving }) {
+  const folder = keyArgument(hex);
+  const wouldFail = Boolean(until || plan?.is_emptying) || folder.startsWith('-hex') || problem.includes('hidden from this user');
+  return {
+    title: until ? `Undo revision ${until} of ${nameOfHex(hex)}` : `Roll ${nameOfHex(hex)} back to revision ${at}`,
+    summary: plan ? summaryOf(plan) : problem ? '' : 'Comparing\u2026',
+    command: wouldFail ? '' : `phalanx cp ${folder} ${folder} -rev ${at} -delete`,
+    verb: isSaving ? 'Rolling back\u2026' : 'Roll back',
+    cancel: 'Cancel',
+    problem,
+    isSaving,
+    isDanger: true,
+    isBlocked: !plan?.changes.length,
+    hasWithheld: plan?.changes.length > 0 && !plan.hasValues,
+  };
+}
 
 // ---- What has happened since a review
 
-const byKey = (keys) => new Map(keys.map((key) => [key.key_hex, key]));
+const byKey = (changes) => new Map(changes.map((change) => [change.hex, change]));
 
-// The keys that were written between two plans, each with the value that it had at the first.
+// The keys that were written between two plans, each with the version that it had at the first.
 function writtenBetween(reviewed, plan) {
   const [before, now] = [byKey(reviewed.changes), byKey(plan.changes)];
   return [
-    ...reviewed.changes.filter(({ key_hex: hex, revision }) => now.get(hex)?.revision !== revision).map(({ key_hex: hex, old }) => ({ hex, value: old })),
-    ...plan.changes.filter(({ key_hex: hex }) => !before.has(hex)).map((change) => ({ hex: change.key_hex, value: change.new })),
+    ...reviewed.changes.filter(({ hex, revision }) => now.get(hex)?.revision !== revision).map(({ hex, base }) => ({ hex, older: base })),
+    ...plan.changes.filter(({ hex }) => !before.has(hex)).map(({ hex, target }) => ({ hex, older: target })),
   ];
 }
 
 function isApplied(reviewed, plan) {
-  const open = byKey([...plan.changes, ...plan.differing]);
-  return !reviewed.changes.some(({ key_hex: hex }) => open.has(hex));
+  const open = new Set([...plan.changes.map(({ hex }) => hex), ...plan.differing.map(({ key_hex: hex }) => hex)]);
+  return !reviewed.changes.some(({ hex }) => open.has(hex));
 }
 
-async function addAuthors(rows, keys, revision) {
-  for (const [i, { hex, value }] of keys.entries()) {
-    const { version, author } = await fetchAuthor(hex, revision);
+const authorOf = (version) => (version ? describeChange(version) : UNKNOWN_CHANGE);
+
+async function addAuthors(rows, keys, { revision, hasValues }) {
+  for (const [i, { hex, older }] of keys.entries()) {
+    const version = await fetchVersionAfter(hex, revision, hasValues);
     if (!rows[i].isConnected) return;
-    const older = value === null ? ABSENT : { ...ABSENT, deleted: false, value };
-    rows[i].replaceWith(createKeyChange({ key_hex: hex }, author, version ? createComparison(hex, older, version) : null));
+    const diff = version && (hasValues ? createComparison(hex, older, version) : createSizeChange(older, version));
+    rows[i].replaceWith(createKeyChange({ key_hex: hex }, authorOf(version), diff));
   }
 }
 
 // The names appear at once, and the authors one request at a time.
-function showWritten(keys, revision) {
-  setText(byId('rollback-since-title'), `${plural(keys.length, 'key has', 'keys have')} changed since your review:`);
-  showInParts(byId('rollback-since-changes'), keys, (part) => {
-    const rows = part.map(({ hex }) => createKeyChange({ key_hex: hex }, '', element('div')));
-    addAuthors(rows, part, revision);
+function showWritten(reviewed, plan) {
+  const keys = writtenBetween(reviewed, plan);
+  setText(byId('review-since-title'), `${plural(keys.length, 'key has', 'keys have')} changed since your review:`);
+  showInParts(byId('review-since-changes'), keys, (part) => {
+    const rows = part.map(({ hex }) => createKeyChange({ key_hex: hex }, ''));
+    addAuthors(rows, part, { revision: plan.revision, hasValues: reviewed.hasValues && plan.hasValues });
     return rows;
   });
 }
 
-// ---- The review
+// ---- The job of the review
 
-/** @param {(result: Result) => void} done  called after the commit */
-export function createRollback(done) {
-  let current = null; // { goal, plan, problem, isSaving, isInDoubt, opener }
+/**
+ * @param {import('./review.js').Review} review
+ * @param {(result: Result) => void} done  called after the commit
+ */
+export function createRollback(review, done) {
+  let current = null; // a job of the review, with { goal, plan, problem, isSaving, isInDoubt, comparisonCount }
 
-  function draw() {
-    byId('rollback').hidden = current === null;
-    byId('data').classList.toggle('has-rollback', current !== null);
-    if (current === null) return;
-    const { goal: { hex, at, until }, plan, problem, isSaving } = current;
-    const folder = keyArgument(hex);
-    setText(byId('rollback-title'), until ? `Undo revision ${until} of ${nameOfHex(hex)}` : `Roll ${nameOfHex(hex)} back to revision ${at}`);
-    setText(byId('rollback-summary'), plan ? summaryOf(plan) : problem ? '' : 'Comparing\u2026');
-    setText(byId('rollback-command'), `phalanx cp ${folder} ${folder} -rev ${at} -delete`);
-    const wouldFail = Boolean(until || plan?.is_emptying) || folder.startsWith('-hex') || problem.includes('hidden from this user');
-    byId('rollback-command').parentNode.hidden = wouldFail;
-    setText(byId('rollback-problem'), problem);
-    setText(byId('rollback-next'), isSaving ? 'Rolling back\u2026' : 'Roll back');
-    setAttributes(byId('rollback-next'), { 'aria-disabled': isSaving || !plan?.changes.length });
-  }
-
-  function clear() {
-    ['rollback-changes', 'rollback-since-changes'].forEach((id) => byId(id).replaceChildren());
-    draw();
-  }
-
-  async function review(rollback) {
-    Object.assign(rollback, { plan: null, problem: '' });
-    clear();
-    byId('rollback').focus({ preventScroll: true });
+  // Returns false if the review has moved on meanwhile.
+  async function compare(rollback) {
+    const number = rollback.comparisonCount + 1;
+    Object.assign(rollback, { plan: null, problem: '', comparisonCount: number });
+    review.open(rollback);
     window.scrollTo(0, 0);
-    try {
-      rollback.plan = await fetchRollback(rollback.goal);
-    } catch (error) {
-      rollback.problem = `The folder cannot be rolled back: ${error.message}.`;
-    }
-    if (rollback !== current) return;
-    showInParts(byId('rollback-changes'), rollback.plan?.changes ?? [], (part) => part.map(createRow));
-    draw();
+    const { plan = null, error } = await fetchPlan(rollback.goal, review.showsValues()).then((plan) => ({ plan }), (error) => ({ error }));
+    if (!review.isOf(rollback) || rollback.comparisonCount !== number) return false;
+    Object.assign(rollback, { plan, problem: error ? `The folder cannot be rolled back: ${error.message}.` : '' });
+    const createRow = (change) => createKeyChange({ key_hex: change.hex }, changeActionOf(change), createDiff(change, plan.hasValues));
+    showInParts(byId('review-changes'), plan?.changes ?? [], (part) => part.map(createRow));
+    review.draw();
+    return plan !== null;
   }
 
   // The write that is in the way may be an earlier attempt, whose response was lost.
-  async function reviewAgain(rollback) {
-    const reviewed = rollback.plan;
-    await review(rollback);
+  async function compareAgain(rollback, reviewed) {
+    if (!await compare(rollback)) return;
     const { goal, plan, isInDoubt } = rollback;
-    if (rollback !== current || !plan) return;
     if (isInDoubt && isApplied(reviewed, plan)) {
-      end();
-      const { version, author } = await fetchAuthor(reviewed.changes[0].key_hex, plan.revision);
-      done({ ...goal, revision: version?.revision || plan.revision, differing: plan.differing, author });
+      review.close(rollback);
+      const version = await fetchVersionAfter(reviewed.changes[0].hex, plan.revision, false);
+      done({ ...goal, revision: version?.revision || plan.revision, differing: plan.differing, author: authorOf(version) });
       return;
     }
     rollback.problem = describeRefusal(isInDoubt, 'the folder has changed since the review');
-    draw();
-    showWritten(writtenBetween(reviewed, plan), plan.revision);
+    review.draw();
+    showWritten(reviewed, plan);
   }
 
-  function end() {
-    current = null;
-    clear();
-  }
-
-  async function commit() {
-    const rollback = current;
-    if (rollback.isSaving || !rollback.plan?.changes.length) return;
+  async function commit(rollback, message) {
+    const { goal, plan } = rollback;
     Object.assign(rollback, { isSaving: true, problem: '' });
-    draw();
-    const message = byId('rollback-message').value;
-    const { isConflict, revision, differing, error } = await sendRollback(rollback.goal, rollback.plan.digest, message).catch((error) => ({ error }));
+    review.draw();
+    const { isConflict, revision, differing, error } = await sendRollback(goal, plan.digest, message).catch((error) => ({ error }));
     rollback.isSaving = false;
     if (!error && !isConflict) {
-      end();
-      done({ ...rollback.goal, revision, differing });
+      review.close(rollback);
+      done({ ...goal, revision, differing });
     } else if (isConflict) {
-      reviewAgain(rollback);
+      compareAgain(rollback, plan);
     } else {
       rollback.isInDoubt ||= error.isInDoubt;
       rollback.problem = describeFailure({ isInDoubt: rollback.isInDoubt, message: error.message });
-      draw();
-      byId('rollback-problem').scrollIntoView({ block: 'nearest' });
+      review.draw();
     }
   }
-
-  function cancel() {
-    if (current.isSaving) return;
-    const { opener } = current;
-    end();
-    opener.focus();
-  }
-
-  byId('rollback-next').addEventListener('click', (event) => event.detail <= 1 && commit());
-  byId('rollback-cancel').addEventListener('click', cancel);
-  byId('rollback').addEventListener('keydown', (event) => {
-    if (event.repeat || event.isComposing) return;
-    if (event.key === 'Escape') cancel();
-    if (event.key === 'Enter' && event.target === byId('rollback-message')) commit();
-  });
 
   return {
     /** @param {Goal} goal */
     begin(goal) {
-      current = { goal, isSaving: false, isInDoubt: false, opener: document.activeElement };
-      byId('rollback-message').value = '';
-      review(current);
+      const opener = document.activeElement;
+      const rollback = { goal, message: '', isSaving: false, isInDoubt: false, comparisonCount: 0 };
+      const cancel = () => {
+        review.close(rollback);
+        opener.focus();
+      };
+      current = Object.assign(rollback, {
+        view: () => rollbackViewOf(rollback),
+        commit: (message) => commit(rollback, message),
+        showAgain: () => compare(rollback),
+        escape: cancel,
+        cancel,
+      });
+      compare(rollback);
+      byId('review').focus({ preventScroll: true });
     },
     // The review has old values, which may be hidden by now.
-    refresh: () => current === null || current.isSaving || current.isInDoubt || review(current),
-    // A commit in flight stays on the screen, so that its result is seen.
-    leave: () => current?.isSaving || end(),
+    refresh: () => current === null || !review.isOf(current) || current.isSaving || current.isInDoubt || compare(current),
   };
 }

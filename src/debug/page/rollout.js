@@ -1,4 +1,5 @@
-// The outcome bar's line about the hosts: who is trying the change, how many have it, or who has rejected it and why.
+// The outcome bar's line about the hosts: who is trying the change, how many have it, or who has rejected it and why. It
+// follows them for as long as the bar is shown, because a host may crash after its yes, or return after a failure.
 // The page judges nothing. `phalanx dashboard -edit` does, with the code of -wait (cmd/phalanx/monitoring/dashboard_rollouts.h).
 
 import { byId, element, setAttributes } from './dom.js';
@@ -27,7 +28,7 @@ function describeHosts({ total, loaded, hosts }) {
   const [failed, untried, unknown, trying, waiting] = ['failed', 'untried', 'unknown', 'trying', 'waiting']
     .map((state) => hosts.filter((host) => host.state === state));
   const [worst] = [...failed, ...untried, ...unknown];
-  const lists = { 'Also failed': failed.slice(1), 'Trying it': trying, 'No verdict yet': waiting };
+  const lists = { 'Also failed': failed.filter(({ name }) => name !== worst.name), 'Trying it': trying, 'No verdict yet': waiting };
   const sentences = [
     worst && `${visible(worst.name)}: ${visible(worst.phrase)}.`,
     `${count(loaded)} of ${plural(total, 'host')} loaded the change.`,
@@ -37,20 +38,20 @@ function describeHosts({ total, loaded, hosts }) {
 }
 
 // Returns { text, output, tone, isFinal }. Without a text, the bar says nothing about hosts.
-function viewOf(rollout, hadHosts) {
+function viewOf(rollout, { hadHosts, wasLoaded }) {
   const { outcome, total, problem, left_out: leftOut } = rollout;
   if (!total && leftOut) {
     const reason = 'phalanx run leaves out subfolders, and keys that are not named like variables';
-    return { text: `The programs of ${visible(leftOut)} do not get this change: ${reason}.`, tone: 'open', isFinal: true };
+    return { text: `The programs of ${visible(leftOut)} do not get this change: ${reason}.`, tone: 'open' };
   }
-  if (!total && !hadHosts) return { isFinal: !problem };
+  if (!total && !hadHosts) return { isFinal: outcome in OBSTACLES };
   if (problem) return { text: `The hosts' reports could not be read: ${problem}.`, tone: 'open' };
-  if (OBSTACLES[outcome]) return { text: OBSTACLES[outcome], tone: 'failed', isFinal: true };
-  return { ...describeHosts(rollout), tone: outcome === 'failing' ? 'failed' : outcome, isFinal: ['failed', 'loaded'].includes(outcome) };
+  if (OBSTACLES[outcome]) return { text: OBSTACLES[outcome], tone: wasLoaded ? 'open' : 'failed', isFinal: true };
+  return { ...describeHosts(rollout), tone: outcome === 'failing' ? 'failed' : outcome };
 }
 
 export function createRollout() {
-  let followed = null; // { hex, revision, hadHosts, isAsking, askedState }
+  let followed = null; // { revision, hadHosts, wasLoaded, isAsking, askedState }
   let present = null;
   let drawn = ''; // a screen reader would repeat the same text
 
@@ -67,18 +68,18 @@ export function createRollout() {
     const change = followed;
     if (!change || change.isAsking || change.askedState === present) return;
     Object.assign(change, { isAsking: true, askedState: present });
-    const rollout = await fetchRollout(change).catch(({ status, message }) => (status ? { outcome: 'unknown' } : { problem: message }));
+    const rollout = await fetchRollout(change.revision).catch(({ status, message }) => (status ? { outcome: 'unknown' } : { problem: message }));
     if (change !== followed) return;
-    const view = viewOf(rollout, change.hadHosts);
-    Object.assign(change, { isAsking: false, hadHosts: Boolean(view.text) }, rollout.problem && { askedState: undefined });
+    const view = viewOf(rollout, change);
+    Object.assign(change, { isAsking: false, hadHosts: Boolean(view.text), wasLoaded: view.tone === 'loaded' }, rollout.problem && { askedState: undefined });
     if (view.isFinal) followed = null;
     draw(view);
   }
 
   return {
-    /** @param {?{hex: string, revision: number}} write  null: the bar is about no write */
-    follow(write) {
-      followed = write && { ...write };
+    /** @param {?number} revision  of a write; null: the bar is about none */
+    follow(revision) {
+      followed = revision && { revision };
       draw({});
       ask();
     },

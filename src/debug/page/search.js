@@ -1,8 +1,8 @@
 // Finds keys by a part of their name, and on request deleted ones. The matches take the place of the tree while the field has text.
 
 import { byId, setText } from './dom.js';
-import { count } from './format.js';
-import { foldersOf, hexOfName, keyLink, nameOfHex, percentEncoded } from './names.js';
+import { count, shortName } from './format.js';
+import { foldersOf, hexOfName, keyLink, nameOfHex, percentEncoded, visible } from './names.js';
 import { fetchBody } from './requests.js';
 import { createRows } from './rows.js';
 import { detailOf } from './tree.js';
@@ -37,7 +37,9 @@ export function createSearch(hasDraft) {
     const start = lowerCase(name).lastIndexOf(lowerCase(search.text));
     const match = start < 0 ? [0, 0] : [start, start + search.text.length];
     const isSelected = selected.isKey && selected.hex === entry.key_hex;
-    return { id: href, kind: 'key', level: 1, name, href, match, detail: search.isDeleted ? 'deleted' : detailOf(entry), isSelected, hasDraft: hasDraft(href) };
+    const author = entry.at_ms ? shortName(visible(entry.user) || entry.address) : '';
+    const detail = search.isDeleted ? 'deleted' : [author, detailOf(entry)].filter(Boolean).join(', ');
+    return { id: href, kind: 'key', level: 1, name, href, match, detail, isSelected, hasDraft: hasDraft(href) };
   }
 
   function draw() {
@@ -111,6 +113,8 @@ export function createSearch(hasDraft) {
   return {
     draw,
     repeat,
+    // A key that has come back is no longer among the deleted ones.
+    followRestore: () => (search?.isDeleted ? begin(false) : repeat()),
     select(place) {
       selected = place;
       draw();

@@ -1,7 +1,7 @@
 // The drawing of the mesh: nodes, the connections between them, and who sends to whom.
 
 import { byId, drawing, keep, setAttributes, setText } from './dom.js';
-import { milliseconds, number } from './format.js';
+import { milliseconds, number, shortName } from './format.js';
 import { LINKS } from './model.js';
 import { createShelf, curve, layOut, placesAround } from './places.js';
 import { landPath } from './world.js';
@@ -36,7 +36,7 @@ function placeOf(node) {
 function updateNode(group, node, layout, shelf) {
   const point = layout.points.get(node.identity);
   const place = placeOf(node);
-  const length = Math.max(node.id.length, place.length);
+  const length = Math.max(shortName(node.id).length, place.length);
   const label = shelf.find(placesAround(point, length, layout), length, place ? 2 : 1) 
     ?? { y: point.y + 28, anchor: 'middle', textX: 0 };
   const [title, , , , , name, below] = group.children;
@@ -48,7 +48,7 @@ function updateNode(group, node, layout, shelf) {
   const where = { x: label.textX, 'text-anchor': label.anchor };
   setAttributes(name, { ...where, y: (place ? y - 2 : y + 4).toFixed(1) });
   setAttributes(below, { ...where, y: (y + 12).toFixed(1) });
-  setText(name, node.id);
+  setText(name, shortName(node.id));
   setText(below, place);
 }
 

@@ -7,7 +7,8 @@ import { bytes, dayAndClock } from './format.js';
 import { indentedJson, isJson, jsonPartsOf } from './json.js';
 import { clientOf, createMessage } from './locks.js';
 import { keyArgument, visible } from './names.js';
-import { ABSENT, versionUrl } from './requests.js';
+import { ABSENT, viewUrl } from './requests.js';
+import { reveal } from './reveal.js';
 
 // More elements would make the page slow.
 const HIGHLIGHTED_LENGTH_MAX = 100000;
@@ -23,7 +24,7 @@ function contentOf(text, isText) {
 
 function factsOf(version, format, hasJson) {
   const client = version.at_ms ? clientOf(version) : '';
-  const kind = isBinary(version) ? 'binary' : hasJson ? 'JSON' : 'text';
+  const kind = !version.value_is_withheld && (isBinary(version) ? 'binary' : hasJson ? 'JSON' : 'text');
   const lease = version.lease?.replace(/^0+/, '');
   return [
     [kind, format.isCrlf && 'CRLF', format.hasBom && 'BOM', bytes(version.value_bytes)].filter(Boolean).join(', '),
@@ -37,11 +38,15 @@ function factsOf(version, format, hasJson) {
 function noteOn(version, hex) {
   if (version === ABSENT) return 'This key does not exist.';
   if (version.deleted) return `This key was deleted in revision ${version.revision}.`;
+  if (version.value_is_withheld) return version.value_bytes === 0 ? 'The value is empty.' : 'The value is not shown.';
   const obstacle = obstacleOf(version);
   const command = `phalanx ${isBinary(version) ? 'get' : 'edit'} ${keyArgument(hex)}`;
   if (obstacle) return `This value ${obstacle}, so it cannot be edited here. Use: ${command}`;
   return version.value === '' ? 'The value is empty.' : '';
 }
+
+// This page has the value that it wrote, whether or not the user wants to see it.
+const withheld = (version) => ({ ...version, value: '', value_is_withheld: true, value_is_cut: version.value_bytes > 0, value_is_utf8: true });
 
 /**
  * A panel of the data tab. Calls seen() with the key, its newest known version, and the store's revision then.
@@ -49,13 +54,15 @@ function noteOn(version, hex) {
  */
 export function createValue(seen) {
   let shown = null; // { hex, version, revision }
-  let written = null; // likewise, after this page's last write
+  let written = null; // this page's last write
   let drawn = ''; // drawing the same again would end a selection of text
   let isRaw = false;
 
   function draw() {
     const { hex, version } = shown;
-    const state = `${hex} ${version.revision} ${version.at_ms} ${isRaw}`;
+    byId('value-show').hidden = version === ABSENT || reveal.showsHistory(hex);
+    setText(byId('value-show'), reveal.showsValue(hex) ? 'Show history' : 'Show');
+    const state = `${hex} ${version.revision} ${version.at_ms} ${version.value_is_withheld} ${isRaw}`;
     if (state === drawn) return;
     drawn = state;
     const format = formatOf(version.value);
@@ -80,17 +87,20 @@ export function createValue(seen) {
 
   return {
     ids: ['value'],
-    url: ({ hex }) => versionUrl(hex),
+    url: ({ hex }) => viewUrl('version', hex, reveal.showsValue(hex)),
     // The node's copy may be older than this page's own write, which is shown instead.
     show({ version, revision }, { hex }) {
-      const isBehind = written?.hex === hex && revision < written.revision;
-      shown = isBehind ? written : { hex, version: version ?? ABSENT, revision };
+      const own = written?.keys.find((key) => key.hex === hex)?.after;
+      const isBehind = own !== undefined && revision < written.revision;
+      shown = { hex, version: version ?? ABSENT, revision };
+      if (isBehind) shown = { hex, version: reveal.showsValue(hex) ? own : withheld(own), revision: written.revision };
       draw();
       seen(hex, shown.version, shown.revision);
       return isBehind && revision > 0 ? `Saved, but this node has not applied revision ${written.revision} yet.` : noteOn(shown.version, hex);
     },
-    noteWrite(hex, version) {
-      written = { hex, version, revision: version.revision };
+    /** @param {import('./commit.js').Written} write */
+    noteWrite(write) {
+      written = write;
     },
   };
 }

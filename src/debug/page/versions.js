@@ -6,8 +6,9 @@ import { byId, element, keep, setText } from './dom.js';
 import { isBinary } from './draft.js';
 import { bytes, iso } from './format.js';
 import { clientOf, createMessage } from './locks.js';
-import { keyArgument, percentEncoded } from './names.js';
-import { fetchBody } from './requests.js';
+import { keyArgument } from './names.js';
+import { fetchBody, viewUrl } from './requests.js';
+import { reveal } from './reveal.js';
 
 const DELETIONS = { 'lease-expired': 'deleted: lease expired', 'lease-revoked': 'deleted: lease revoked' };
 
@@ -34,6 +35,7 @@ function createDetails(version, hex) {
 function bodyOf(version, older, hex) {
   if (version.deleted) return older?.hidden || older?.has_lease_ended ? [] : undoOf(version, hex);
   if (version.hidden) return [createHiddenNote('The value is')];
+  if (version.value_is_withheld) return [];
   return [...(older && !older.deleted && !older.hidden ? [loadComparison(hex, older, version)] : []), createDetails(version, hex)];
 }
 
@@ -50,7 +52,7 @@ function createRestoreButton(restore) {
 }
 
 // The time is in UTC, as `phalanx get -time` takes it.
-function createVersion({ version, older, hex, lacksLease }, restore) {
+function createVersion({ version, older, newer, hex, lacksLease }, restore) {
   const hasValue = !version.deleted && !version.hidden;
   const canRestore = hasValue && !isBinary(version) && !lacksLease;
   const head = element(
@@ -63,15 +65,15 @@ function createVersion({ version, older, hex, lacksLease }, restore) {
     createMessage(version),
     hasValue ? element('span', { class: 'dim' }, bytes(version.value_bytes)) : null,
     lacksLease ? element('span', { class: 'dim' }, 'its lease has ended') : null,
-    ...(canRestore ? createRestoreButton(() => restore(version)) : []),
+    ...(canRestore ? createRestoreButton(() => restore({ ...version, last_revision: newer ? newer.revision - 1 : version.revision })) : []),
   );
   return element('li', {}, head, ...bodyOf(version, older, hex));
 }
 
-const urlOf = (hex, before = '') => `debug/data?view=versions&prefix=${percentEncoded(hex)}&before=${before}`;
+const urlOf = (hex, before = '') => `${viewUrl('versions', hex, reveal.showsHistory(hex))}&before=${before}`;
 
 // A row is drawn again if any of this changes.
-const stateOfRow = ({ hex, version, older, lacksLease }) => [hex, version.hidden, older?.hidden, older?.has_lease_ended, lacksLease, version.revision].join(' ');
+const stateOfRow = ({ hex, version, older, lacksLease }) => [hex, version.value_is_withheld, version.hidden, older?.hidden, older?.has_lease_ended, lacksLease, version.revision].join(' ');
 
 // A key's first version has the number 1.
 function noteOnVersions({ versions, more }) {
@@ -97,7 +99,7 @@ export function createVersions(restore, withdraw) {
     const isCurrent = !extended || takeNewVersions();
     const { hex, versions, more } = extended ?? newest;
     // A deleted key is restored with its old lease, and an existing one keeps its own.
-    const rowOf = (version, i) => ({ version, older: versions[i + 1], hex, lacksLease: version.has_lease_ended && newest.versions[0]?.deleted });
+    const rowOf = (version, i) => ({ version, older: versions[i + 1], newer: versions[i - 1], hex, lacksLease: version.has_lease_ended && newest.versions[0]?.deleted });
     // The last one is only compared with, until the next page is loaded.
     const rows = versions.map(rowOf).slice(0, more ? -1 : undefined);
     const update = (item, row) => item.classList.toggle('is-current', row === rows[0] && isCurrent);
@@ -137,6 +139,7 @@ export function createVersions(restore, withdraw) {
   // Goes back to the first page.
   function fold() {
     extended = null;
+    byId('versions-list').replaceChildren();
   }
 
   byId('versions-older').addEventListener('click', () => extend(loadOlder));

@@ -10,7 +10,7 @@ from support.firefox import Firefox
 from support.story import expect
 
 KEY_CODES = {"Tab": 9, "Enter": 13, "Escape": 27, "ArrowLeft": 37, "ArrowRight": 39, "ArrowDown": 40, "/": 191,
-             "e": 69, "z": 90}
+             "e": 69, "n": 78, "z": 90}
 
 
 def start_dashboard(story, address, *words, **environment):
@@ -21,15 +21,27 @@ def start_dashboard(story, address, *words, **environment):
     return command
 
 
+def show_values(browser):
+    """Turns the switch on, also if the page's modules have not run yet."""
+    browser.evaluate("sessionStorage.setItem('shows-values', true);"
+                     " ((box) => box?.checked || box?.click())(document.getElementById('show-values'))")
+
+
 def visible(selector):
     return f"[...document.querySelectorAll({json.dumps(selector)})].filter((node) => node.checkVisibility())"
 
 
 class DataTab(Firefox if os.environ.get("PHALANX_BROWSER") == "firefox" else Browser):
-    def __init__(self, story, url, width=1440):
+    def __init__(self, story, url, width=1440, shows_values=True):
         super().__init__(story)
+        self.shows_values = shows_values
         self.resize(width)
         self.open(url + "#data")
+
+    def open(self, url):
+        super().open(url)
+        if self.shows_values:
+            show_values(self)
 
     def is_shown(self, selector):
         return self.evaluate(f"{visible(selector)}.length > 0")
@@ -98,10 +110,20 @@ class DataTab(Firefox if os.environ.get("PHALANX_BROWSER") == "firefox" else Bro
         self.fill("#editor-text", new, old)
         self.click("Review changes")
 
+    def add(self, key, value):
+        """Types a new key, from its folder."""
+        self.click("New key")
+        self.fill("#editor-name", key)
+        self.fill("#editor-text", value)
+
+    def saved_revision(self, text="Saved"):
+        self.see("#outcome-text", text)
+        return int(self.text("#outcome-text").split()[-1].rstrip("."))
+
     def review_rollback(self, revision):
         """To before that revision, in the selected folder."""
         self.click("Roll back to before this…", f"#revisions li[data-key$=' {revision}'] button")
-        self.wait("document.getElementById('rollback-summary').textContent !== 'Comparing…'", "the review")
+        self.wait("document.getElementById('review-summary').textContent !== 'Comparing…'", "the review")
 
     def changes(self, selector):
         """The changed lines of a diff, each after its sign."""

@@ -10,6 +10,16 @@ from support.story import expect
 MARKUP = '<img src="x" class="evil">'
 COLLEAGUE = "<i class=evil>ops"
 
+# The next write is applied, and its response is lost.
+LOSE_A_RESPONSE = """((real) => {
+    window.fetch = async (url, options) => {
+        const response = await real(url, options);
+        if (!/^edit.(commit|rollback)/.test(url)) return response;
+        window.fetch = real;
+        throw new TypeError('lost');
+    };
+})(fetch)"""
+
 
 class SecureCluster:
     """Three nodes with a cluster key and users. `deploy` may write shop/ and read shared/."""
@@ -38,11 +48,11 @@ class SecureCluster:
     def start_dashboard(self):
         return start_dashboard(self.story, self.nodes[1].address, "-edit", "-user", "deploy:d", PHALANX_CLUSTER_KEY=OLD)
 
-    def open_tab(self):
-        return DataTab(self.story, self.start_dashboard().url)
+    def open_tab(self, **options):
+        return DataTab(self.story, self.start_dashboard().url, **options)
 
 
-def open_alone(story):
+def open_alone(story, **options):
     find_browser()
     server = story.server().start()
-    return server, DataTab(story, start_dashboard(story, server.address, "-edit").url)
+    return server, DataTab(story, start_dashboard(story, server.address, "-edit").url, **options)
