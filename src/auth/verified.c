@@ -1,9 +1,8 @@
 #include "auth/verified.h"
 
+#include "auth/auth.h"
 #include "base/check.h"
 #include "base/mix.h"
-
-#include <openssl/crypto.h>
 
 static bool fits(struct bytes text) {
     return text.len >= sizeof(uint64_t) && text.len <= AUTH__VERIFIED_TEXT_BYTES_MAX;
@@ -24,8 +23,8 @@ size_t auth__verified_find(struct auth__verified *verified, uint64_t key_id, str
     if (!fits(text))
         return 0;
     const struct auth__verified_text *slot = lock_slot(verified, text);
-    const bool is_found = slot->key_id == key_id && slot->text_len == text.len &&
-                          CRYPTO_memcmp(slot->text, text.data, text.len) == 0;
+    const bool is_found = slot->key_id == key_id &&
+                          auth_secrets_are_equal(bytes_of(slot->text, slot->text_len), text);
     const size_t len = is_found ? slot->content_len : 0;
     memcpy(ret_content, slot->content, len);
     CHECK(pthread_mutex_unlock(&verified->lock) == 0);
