@@ -15,7 +15,7 @@
 # The parts:
 #
 #   ratios       throughput and cost per request beside etcd, in BENCH_PAIRS=8 paired rounds. BENCH_ROWS
-#                selects rows. It counts system calls if perf is installed
+#                selects rows. It needs h2load, and counts system calls if perf is installed
 #   polling      CPU time at 500 requests/s, with and without BUSY_POLL
 #   echo         some of those rows for a gRPC server that does nothing: BENCH_ECHO, or this build's. Only
 #                when asked for
