@@ -204,6 +204,8 @@ def the_service_does_not_start_with_a_line_that_systemd_misreads(story):
         (b"set -a; . hunter2", "reads no other file"), (b"hunter2", "equals sign"), (b"[Service]", "equals sign"),
         (b"NODE_REGION=eu BACKUP_KEY=hunter2", "own line"), (b"http_proxy=a https_proxy=hunter2", "own line"),
         (b"NODE_REGION= BACKUP_KEY=hunter2", "own line"), (b"NODE_REGION=eu, BACKUP_KEY=hunter2", "own line"),
+        (b'Environment="BACKUP_KEY=hunter2"', "own line"), (b'NODE_REGION="eu BACKUP_KEY=hunter2"', "own line"),
+        (b"NODE_ID=node_$hunter2", "expands no"),
         (b"NODE_REGION=euBACKUP_KEY=hunter2", "own line"), (b"A=1&&AWS_SECRET_ACCESS_KEY=hunter2", "own line"),
         (b"A=hunter2; export A", "semicolon"), (b"A=hunter2;", "semicolon"), (b"A=hunter2 // old", "comment"),
         (b"A=hunter2 && true", "rest of the line"), (b"A==hunter2", "second equals sign"),
@@ -227,7 +229,7 @@ def the_service_does_not_start_with_a_line_that_systemd_misreads(story):
                     b"PEERS=A=a:1, B=b:1,\\\n  C=c:1\nSTART_FLAGS=--rejoin --log-level=debug\n",
                     b"A = $3 and a half\nB = QUJD=\n",
                     "A=Ann's caf\u00e9\nB=[\"a\",\"b\"]\nC=-Xmx1g -Dx=\"y z\"\nD=https://a/b?c=d&e=f\n".encode(),
-                    b"A=0 3 * * *\n",
+                    b"A=0 3 * * *\n", b"A=\"x=1 Y=2\"\nB='BACKUP_KEY=x'\n",
                     b"#!/bin/sh\nset -o allexport\nA=\nB=''\nC= \nset +a\n",
                     b'TLS_KEY="-----BEGIN KEY-----\nAA/A+==\n-----END KEY-----\n"\n'):
         done = check_as_the_unit(story, content)
