@@ -244,6 +244,7 @@ def a_host_that_leaves_before_its_turn_is_ignored_and_any_other_is_awaited(story
 
     put = lose_web_1("1", "waiting for its turn")
     expect(put.wait(60) == OK and "1 of 1 hosts loaded" in put.output(), put.output())
+    expect('"web-1" has left before its turn' in put.output(), put.output())
     for words in ("2", ""), ("3", "waiting for its turn", "-hosts", "web-1,web-2"):
         put = lose_web_1(*words)
         reports.set("web-1", "loaded")
