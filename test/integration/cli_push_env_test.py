@@ -140,12 +140,15 @@ def a_programs_own_json_file_stays_one_key(story):
     file.write_text('{"A": "1"}')
     sh.ok("push", str(file.parent), "conf")
     expect(stored(sh, "conf") == {"app.json": '{"A": "1"}'})
-    for text in '{"log": {"level": 1}}', "[1]", "A=1":
+    for text, cause in (('{"log": {"level": 1}}', b"JSON"), ("[1]", b"JSON"), ("A=1", b"JSON"),
+                        ('{"A": "1"}', b"has this file as one key")):
         file.write_text(text)
         status, _, err = sh("push", str(file), "conf", "-delete", "-addr", sh.address)
-        expect(status == ERROR and b"JSON" in err, err)
+        expect(status == ERROR and cause in err, err)
         run_advice(story, err.decode().split("`")[-2])
         expect(stored(sh, "conf") == {"app.json": text})
+    sh.ok("push", str(file), "other")
+    expect(stored(sh, "other") == {"A": "1"})
     sh.ok("push", str(file.rename(file.with_name("env.json"))), "shop")
     expect(stored(sh, "shop") == {"A": "1"})
 

@@ -13,4 +13,10 @@ bool push_is_env_file(const char *path);
 [[nodiscard]] bool push_env_file_read(const char *path, const struct cli_flags *flags,
                                       const struct cli_place *target, struct cli_folder *folder);
 
+/* Whether a JSON file has this name of a key in the target. It then is a program's own file, which
+ * was pushed with its folder, and the second function says how to update it. */
+[[nodiscard]] bool push_env_file_is_stored_as(const char *path, struct bytes name);
+void push_env_file_refuse_stored(const char *path, const struct cli_flags *flags,
+                                 const struct cli_place *target, struct arena *arena);
+
 #endif
