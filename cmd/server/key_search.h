@@ -31,9 +31,8 @@ struct key_search {
     uint8_t delimiter[KEY_BYTES_MAX];
     uint64_t scanned_count;
     size_t match_count;
-    bool is_full; /* there is a further match */
-    int64_t
-        revision; /* of the first scan; a store's is at least 1, so 0 means that none has succeeded */
+    bool is_full;     /* there is a further match */
+    int64_t revision; /* of the first scan; 0: none has succeeded */
     struct data_json_key matches[KEY_SEARCH_MATCHES_MAX];
     struct kv_key_change changes[KEY_SEARCH_MATCHES_MAX]; /* that wrote them */
     const struct kv_origin *origins;                      /* of those; nullptr: unknown */

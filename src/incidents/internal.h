@@ -19,7 +19,8 @@
  * member begin further apart. */
 constexpr uint64_t NOTICE_SLACK_MS = ABSENCE_MS_MIN;
 
-/* Members sample their state and findings a second or two apart, so a shorter pause in a fact is noise. */
+/* Members sample their state and findings a second or two apart, so a shorter pause in a fact is
+ * noise. */
 #define PAUSE_MS 2000
 
 static inline bool is_named(const struct incidents_fact *fact, const char *name) {

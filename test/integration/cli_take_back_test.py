@@ -139,7 +139,8 @@ def a_repeated_job_is_a_new_attempt_once_a_mirror_has_recovered(story):
     hosts, down = Hosts(story), story.directory / "down"
     for hook, color in ("-check", "green"), ("-exec", "yellow"):
         name = hook[1:]
-        hosts.launch(name, "mirror", "shop/prod", name, "-report", "-rolling", "-hostname", name, hook, f"[ ! -e {down} ]")
+        hosts.launch(name, "mirror", "shop/prod", name, "-report", "-rolling", "-hostname", name,
+                     hook, f"[ ! -e {down} ]")
         hosts.wait_for("loaded")
         job = "push", "-", "shop/prod"
         down.touch()
