@@ -10,8 +10,8 @@ from support import expect, main, test
 from support.background import Background
 from support.browser import Browser, find_browser
 from support.cluster import STEADY
-from support.data_tab import DataTab, start_dashboard
-from support.editing import MARKUP
+from support.data_tab import DataTab, show_values, start_dashboard
+from support.editing import MARKUP, open_alone
 from support.hosts import Hosts
 from support.queue import grant
 from support.scene import ask, enable
@@ -73,6 +73,8 @@ def the_host_that_rejected_a_change_comes_before_those_that_did_not_try(story):
     browser = open_data_tab(story, node)
     wait_for_text(browser, "not tried, because web-5 has rejected it")
     wait_for_text(browser, "6 hosts, 1 failed, 5 did not try the change.")
+    show_values(browser)
+    wait_for_text(browser, "exit status 1")
     expect("exit status 1" in browser.text("#mirrors tbody tr"), browser.text("#mirrors"))
     browser.evaluate("document.getElementById('tab-overview').click()")
     browser.wait("document.getElementById('mirrors-link').innerText.includes('1 of 6 mirrors failed. web-5: rej')",
@@ -212,6 +214,84 @@ def the_bar_follows_hosts_that_freeze_resume_and_crash(story):
         os.kill(int((story.directory / f"pid-{name}").read_text()), signal.SIGKILL)
     tab.see("#outcome[data-hosts=failed]", "0 of 2 hosts loaded the change.")
     expect(tab.is_shown("#outcome-undo"))
+
+
+def save_for_hosts(story, **options):
+    """Returns the server, the tab, the revision, and a function that reports as the host a or b of `run`."""
+    server, tab = open_alone(story, **options)
+    first = server.client().put("c/SIZE", "1").revision
+
+    def report(names, state, in_place, target, **fields):
+        put_reports(server, names, state, revision=in_place, target_revision=target, keys=1, group="1", **fields)
+    report("ab", "loaded", first, first)
+    return server, tab, save(tab, "c/SIZE", "1", "2"), report
+
+
+@test
+def a_later_bad_change_is_no_rejection_of_the_save(story):
+    server, tab, saved, report = save_for_hosts(story)
+    report("a", "loaded", saved, saved)
+    tab.see("#outcome[data-hosts=open]", "1 of 2 hosts loaded")
+    later = server.client().put("c/COLOR", "red").revision
+    report("a", "pending", later, later)
+    report("b", "rejected", saved, later)  # its yes was not seen
+    tab.see("#outcome[data-hosts=loaded]", "2 of 2 hosts loaded")
+    report("a", "rejected", saved - 1, later, cause="crashed")
+    tab.see("#outcome[data-hosts=failed]", f"a: crashed with revision {later}. 1 of 2 hosts loaded")
+
+    story.say("a host that fails with the save in place has not loaded it")
+    saved = save(tab, "c/SIZE", "2", "3")
+    report("a", "reload_failed", saved, saved)
+    tab.see("#outcome[data-hosts=failed]", f"a: failed to reload revision {saved}")
+    later = server.client().put("c/COLOR", "pink").revision
+    report("ab", "pending", saved, later)
+    tab.see("#outcome[data-hosts=open]", "Trying it: a, b.")
+    report("ab", "rejected", saved, later)
+    tab.see("#outcome[data-hosts=failed]", f"a: rejected revision {later}. 1 of 2 hosts loaded")
+
+
+@test
+def a_host_that_leaves_after_its_yes_is_no_failure_while_another_remains(story):
+    server, tab, saved, report = save_for_hosts(story)
+    client = server.client()
+    report("ab", "loaded", saved, saved)
+    tab.see("#outcome[data-hosts=loaded]")
+    client.delete(".phalanx-mirrors/c/b")
+    tab.see("#outcome[data-hosts=open]", "2 of 2 hosts loaded the change. Gone since: b.")
+    client.delete(".phalanx-mirrors/c/a")
+    tab.see("#outcome[data-hosts=failed]", "a: vanished. 0 of 2 hosts loaded")
+    report("a", "loaded", saved, saved)
+    tab.see("#outcome[data-hosts=open]", "Gone since: b.")
+
+    story.say("a program that dies in its turn has failed")
+    report("b", "pending", saved, saved)
+    tab.see("#outcome[data-hosts=open]", "Trying it: b.")
+    client.delete(".phalanx-mirrors/c/b")
+    tab.see("#outcome[data-hosts=failed]", "b: vanished. 1 of 2 hosts loaded")
+
+
+@test
+def the_output_of_a_check_is_shown_only_on_request(story):
+    _, tab, saved, report = save_for_hosts(story, shows_values=False)
+    report("a", "rejected", saved - 1, saved, output="login failed with tulip")
+    report("b", "pending", saved - 1, saved, output="waiting for its turn")
+
+    def expect_no_output():
+        for selector, text in ("#outcome", "a: rejected"), ("#mirrors", "rejected"), ("#mirrors", "waiting for its"):
+            tab.see(selector, text)
+        expect("tulip" not in tab.text("body"), tab.text("body"))
+    expect_no_output()
+    tab.click("Show output", "#mirrors button")
+    tab.see("#mirrors", "tulip")
+    for folder in "c/", "":
+        tab.select_folder(folder)
+        expect_no_output()
+    tab.click("Show output", "#outcome button")
+    tab.see("#outcome samp", "tulip")
+    show_values(tab)
+    tab.see("#mirrors", "tulip")
+    tab.evaluate("document.getElementById('show-values').click()")
+    expect_no_output()
 
 
 @test

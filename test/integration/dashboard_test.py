@@ -505,6 +505,8 @@ def the_data_tab_lists_mirrors_for_those_who_may_read_their_reports(story):
     follow(browser, "#readable", "p/")
     wait_for_cells(browser, "#mirrors-table", [["b", "p/", "\u2013", "rejected revision 2"], ["a", "p/", "2", "loaded revision 2"]])
     expect(count(browser, "#mirrors [data-tone=bad]") == 1)
+    show_values(browser)
+    browser.wait("document.getElementById('mirrors').innerText.includes('xxx')", "the output")
     expect(EVIL in browser.text("#mirrors") and count(browser, ".evil") == 0, "output became a part of the page")
     expect_to_fit(browser)
     expect_quiet(browser)

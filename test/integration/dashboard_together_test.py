@@ -49,13 +49,13 @@ def new_changed_and_deleted_keys_are_saved_and_undone_together_on_the_secure_clu
     cluster.as_colleague("put", "shop/db/host", "db4")
     theirs = cluster.ok("export", "shop/")
     tab.fill("#review-message", "move the database")
-    tab.click("Save 5 keys")
+    tab.click("Save 4 keys and delete 1")
     tab.see("#review-changes", f"This key has changed. It was written by {COLLEAGUE}")
     expect(cluster.ok("export", "shop/") == theirs and len(reviewed_keys(tab)) == 5, reviewed_keys(tab))
     tab.click("Show the conflict")
     tab.see("#conflict ins", "db4")
     tab.click("Overwrite it with my draft…")
-    tab.click("Save 5 keys")
+    tab.click("Save 4 keys and delete 1")
     revision = tab.saved_revision()
     logged = [line.split("\t") for line in cluster.ok("log", "shop/").splitlines()]
     saved = [line for line in logged if line[0] == str(revision)]
@@ -102,6 +102,35 @@ def an_undo_reverts_all_keys_or_none_and_outlasts_a_discarded_draft(story):
 
 
 @test
+def a_forgotten_delete_is_named_as_one(story):
+    server, tab = open_alone(story)
+    for key in "a/x", "a/y":
+        server.client().put(key, "old")
+    tab.select("a/x")
+    tab.click("Delete…")
+    type_draft(tab, "a/y", "new")
+    tab.see("#drafts", "a/x (to delete)")
+    expect("a/y (" not in tab.text("#drafts"))
+    tab.click("Review changes")
+    tab.click("Save 1 key and delete 1")
+    tab.see("#outcome", "Saved a/y and deleted a/x in revision")
+
+
+@test
+def an_untouched_form_does_not_hide_the_result(story):
+    server, tab = open_alone(story)
+    for key in "x", "y":
+        server.client().put(key, "old")
+    type_draft(tab, "x", "new")
+    tab.select("y")
+    tab.click("Edit")
+    tab.click("Review changes")
+    tab.click("Save")
+    tab.see("#outcome", "Saved x in revision")
+    expect(tab.is_shown("#outcome-undo") and not tab.is_shown("#editor"))
+
+
+@test
 def each_host_restarts_once_with_the_whole_change(story):
     find_browser()
     hosts = Hosts(story)
@@ -137,6 +166,39 @@ def a_lost_response_is_settled_for_all_keys(story):
     tab.click("Undo")
     tab.see("#outcome", "Undid")
     expect(values(client, "a", "b") == ["old", "old"])
+
+
+@test
+def a_lost_response_is_settled_for_a_value_that_is_not_shown(story):
+    server, tab = open_alone(story, shows_values=False)
+    client = server.client()
+    for value in "tulip_1", "tulip_2":
+        client.put("pw", value)
+    tab.select("pw")
+    tab.click("Restore…")
+    tab.evaluate(LOSE_A_RESPONSE)
+    tab.click("Restore")
+    tab.see("#outcome", "The change is applied to pw.")
+
+    def lose_the_undo_of_a_delete():
+        tab.see("#value-facts", f"revision {client.put('pw', 'tulip_3').revision}")
+        tab.click("Delete…")
+        tab.click("Delete")
+        tab.see("#outcome", "Deleted pw")
+        tab.evaluate(LOSE_A_RESPONSE)
+        tab.click("Undo")
+        tab.see("#outcome", "may or may not")
+    lose_the_undo_of_a_delete()
+    tab.click("Undo")
+    tab.see("#outcome", "The change of pw is undone.")
+    expect(values(client, "pw") == ["tulip_3"] and "tulip" not in tab.text("body"))
+
+    story.say("another value of the same size is not taken for it")
+    lose_the_undo_of_a_delete()
+    client.put("pw", "tulip_4")
+    tab.click("Undo")
+    tab.see("#outcome", "pw has changed again")
+    expect("tulip" not in tab.text("body"))
 
 
 @test
@@ -210,6 +272,23 @@ def typing_never_becomes_a_shortcut(story):
     expect(not tab.is_shown("#editor") and tab.focused() != "search-text", tab.focused())
     tab.key("Escape", "e")
     tab.see("#editor-text")
+
+
+@test
+def letters_are_no_shortcuts_while_the_value_to_edit_loads(story):
+    server, tab = open_alone(story, shows_values=False)
+    server.client().put("app/key", "old")
+    tab.select("app/key")
+    tab.evaluate("""((real) => {
+        const { promise, resolve } = Promise.withResolvers();
+        window.respond = resolve;
+        window.fetch = (url, options) => promise.then(() => real(url, options));
+    })(fetch)""")
+    tab.key("e", "n", "/", "Enter")
+    expect(not tab.is_shown("#editor") and tab.focused() != "search-text", tab.focused())
+    tab.evaluate("respond()")
+    tab.see("#editor-title", "Edit")
+    expect(tab.draft() == "old" and tab.focused() == "editor-text", tab.focused())
 
 
 @test

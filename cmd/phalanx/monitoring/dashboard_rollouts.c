@@ -69,6 +69,43 @@ static const struct cli_followed_write *find(const struct cli_rollouts *rollouts
     return nullptr;
 }
 
+/* Unlike -wait, the page looks on after a host's yes. What happens to a later change, or the end of
+ * the report, does not take that yes back. A return to earlier values does. */
+static bool keeps_yes(const struct mirror_host *host, int64_t revision) {
+    const struct mirror_report *report = &host->report;
+    if (host->verdict == MIRROR_VANISHED)
+        return host->had_loaded;
+    if (report->revision < revision || report->target_revision <= revision)
+        return false;
+    /* The yes may have come between two looks. */
+    return host->had_loaded || (host->verdict == MIRROR_REJECTED && !host->has_failed_reload);
+}
+
+static bool has_any_report(const struct mirror_hosts *all) {
+    for (size_t i = 0; i < all->count; i++)
+        if (!all->hosts[i]->is_ignored && all->hosts[i]->report.state != MIRROR_VANISHED)
+            return true;
+    return false;
+}
+
+/* A program that dies leaves the same trace as one that is stopped. So it is a failure if no host
+ * remains. */
+static void keep_verdicts(struct rollout *r) {
+    const bool has_host = has_any_report(r->all);
+    for (size_t i = 0; i < r->all->count; i++) {
+        struct mirror_host *host = r->all->hosts[i];
+        host->has_failed_reload |= host->verdict == MIRROR_RELOAD_FAILED;
+        host->had_loaded = host->verdict == MIRROR_LOADED || keeps_yes(host, r->change.revision);
+        if (host->had_loaded && has_host)
+            host->verdict = MIRROR_LOADED;
+    }
+}
+
+/* The service of a mirror keeps its files, so it has not left. */
+static bool has_left(const struct mirror_host *host) {
+    return host->report.state == MIRROR_VANISHED && mirror_host_has_program(host);
+}
+
 /* What all parts of a write have found. */
 struct progress {
     struct mirror_hosts all; /* borrows the hosts of each part, so they repeat and have no order */
@@ -80,7 +117,9 @@ struct progress {
 static void add_part(struct progress *p, struct rollout *r) {
     struct mirror_hosts *all = &p->all;
     struct mirror_tally tally;
-    if (rollout_look(r, &tally) != CLI_EXIT_OK && r->obstacle == ROLLOUT_NO_OBSTACLE)
+    if (rollout_look(r, &tally) == CLI_EXIT_OK)
+        keep_verdicts(r);
+    else if (r->obstacle == ROLLOUT_NO_OBSTACLE)
         p->problem = cli_dashboard_failure(r->caller);
     p->obstacle = r->obstacle;
     if (p->left_out == nullptr)
@@ -109,6 +148,8 @@ static const char *outcome_name(const struct progress *p, const struct mirror_ta
 /* A host without a verdict may still be at work on an earlier change. */
 static const char *state_name(const struct mirror_host *host, int64_t revision) {
     const struct mirror_report *report = &host->report;
+    if (host->verdict == MIRROR_LOADED)
+        return "left";
     if (host->verdict == MIRROR_UNKNOWN)
         return "unknown";
     if (host->verdict != MIRROR_PENDING)
@@ -122,13 +163,14 @@ static void put_hosts(struct json *j, const struct mirror_hosts *all, int64_t re
     json_open(j, "hosts", '[');
     for (size_t i = 0; i < all->count; i++) {
         const struct mirror_host *host = all->hosts[i];
-        if (host->is_ignored || host->verdict == MIRROR_LOADED)
+        if (host->is_ignored || (host->verdict == MIRROR_LOADED && !has_left(host)))
             continue;
         json_open(j, nullptr, '{');
         json_bytes(j, "name", host->name);
         json_text(j, "state", state_name(host, revision));
         json_text(j, "phrase", mirror_report_phrase(&host->report, phrase));
-        json_text(j, "output", host->report.output.text);
+        json_text(j, mirror_state_is_result(host->report.state) ? "output" : "remark",
+                  host->report.output.text);
         json_close(j, '}');
     }
     json_close(j, ']');

@@ -38,7 +38,8 @@ void cli_rollouts_end(struct cli_rollouts *rollouts, const struct cli_write *wri
  *     outcome        open, failing, failed or loaded, as in judgment.h; overwritten or
  *                    other_cluster, as in rollout.h; or unknown if the write is not followed
  *     total, loaded  numbers of hosts
- *     hosts          those that have not loaded it: name, state, phrase and output; names may repeat
+ *     hosts          those that have not loaded it, or have left since: name, state, phrase, and
+ *                    either the output of their commands or a remark; names may repeat
  *     left_out       a folder whose programs do not get the keys; optional
  *     problem        why the reports could not be read; optional */
 void cli_rollouts_print(struct cli_rollouts *rollouts, int64_t revision, struct text_writer *w);

@@ -18,6 +18,7 @@ const folderOf = (place) => foldersOf(place.hex).at(-1) ?? '';
  * @param {() => Promise<void>} loadValue  loads the selected key again
  */
 export function createActions(editor, access, loadValue) {
+  const expectTyping = listenForShortcuts(SHORTCUTS);
   let place = null;
   let version = null; // the selected key's, once it is loaded
 
@@ -55,14 +56,17 @@ export function createActions(editor, access, loadValue) {
   async function edit() {
     const { hex } = place;
     reveal.showValue(hex);
-    if (version.value_is_withheld && !version.deleted) await loadValue();
+    if (version.value_is_withheld && !version.deleted) {
+      expectTyping();
+      byId('crumbs').focus(); // where a space or Enter presses nothing
+      await loadValue();
+    }
     if (place.hex === hex && version !== null && obstacleOf(version) === '') editor.edit(hex, version);
   }
 
   byId('key-new').addEventListener('click', () => editor.create(folderOf(place)));
   byId('value-edit').addEventListener('click', edit);
   byId('value-delete').addEventListener('click', () => editor.remove(place.hex, version));
-  listenForShortcuts(SHORTCUTS);
 
   return {
     draw,

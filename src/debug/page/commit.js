@@ -1,5 +1,6 @@
 // Commits the changes of drafts or of their undo, and finds out what has happened if that is refused.
 
+import { fetchWhole } from './comparison.js';
 import { isWholeText } from './draft.js';
 import { fetchVersionAfter, modRevisionOf, sendChanges } from './requests.js';
 
@@ -39,20 +40,23 @@ const writtenOf = (changes, versions, isOwn) => ({
 });
 
 /**
- * Reads the keys as of that revision or later. After a lost response, their values tell whether the write was applied.
+ * Reads the keys as of that revision or later. After a lost response, their values tell whether the write was applied,
+ * so it also reads those that are not shown.
  * @param {Change[]} changes
  * @param {{revision: number, isInDoubt: boolean, isShown: (change: Change) => boolean}} options
  * @returns {Promise<Verdict>}
  */
 export async function investigate(changes, { revision, isInDoubt, isShown }) {
-  const versions = [];
+  const [versions, targets] = [[], []];
   for (const change of changes) {
-    const isCompared = isInDoubt && !change.target.deleted && isWholeText(change.target);
+    const target = isInDoubt ? await fetchWhole(change.hex, change.target).catch(() => change.target) : change.target;
+    const isCompared = isInDoubt && !target.deleted && isWholeText(target);
     const version = await fetchVersionAfter(change.hex, revision, isCompared || isShown(change));
     if (version === null) return { versions: null, isInDoubt };
     versions.push(version);
+    targets.push(target);
   }
-  const isApplied = ({ base, target }, i) => differsFrom(versions[i], base) && isSameValue(versions[i], target) && versions[i].revision === versions[0].revision;
+  const isApplied = ({ base }, i) => differsFrom(versions[i], base) && isSameValue(versions[i], targets[i]) && versions[i].revision === versions[0].revision;
   return isInDoubt && changes.every(isApplied) ? { written: writtenOf(changes, versions, false) } : { versions, isInDoubt };
 }
 

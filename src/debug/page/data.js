@@ -275,6 +275,7 @@ export function createData(leftTab) {
     scans.clear();
     revisions.fold();
     versions.fold();
+    mirrors.hideOutput();
     ['scan', ...[mirrors, values, revisions, folders, locks, leases, value, versions].flatMap(({ ids }) => ids)].forEach((id) => { byId(id).hidden = true; });
     if (!place) return;
     if (place.isKey && editor.isEditing(place.hex)) reveal.showValue(place.hex);
@@ -300,6 +301,7 @@ export function createData(leftTab) {
 
   createValuesSwitch(() => {
     review.followSwitch();
+    outcome.followSwitch();
     editor.draw();
     loadPlace();
   });

@@ -6,7 +6,7 @@
 import { commitChanges, differsFrom, investigate } from './commit.js';
 import { createSizeChange, loadComparison } from './comparison.js';
 import { byId, element, keep, setText } from './dom.js';
-import { plural } from './format.js';
+import { count, plural } from './format.js';
 import { keyLink, nameOfHex } from './names.js';
 import { UNKNOWN_CHANGE, describeChange, describeFailure, describeRefusal } from './outcome.js';
 import { reveal } from './reveal.js';
@@ -16,6 +16,7 @@ import { changeOfDraft, hasTyping, hasWork, hexOf, hintOf, isTyped, problemOf, w
 const MORE_KEYS_HINT = 'To change more keys in the same revision, open them before you save. Drafts are kept.';
 
 const nameOf = (draft) => nameOfHex(hexOf(draft)) || 'a new key';
+const isDeletion = ({ target }) => Boolean(target?.deleted);
 
 /** @type {(draft: object) => string} */
 export function draftTitleOf(draft) {
@@ -28,8 +29,10 @@ export const discardTextOf = (draft) => (hasTyping(draft) ? 'Discard draft' : 'C
 
 function saveVerbOf(list) {
   const [first] = list;
-  if (list.length > 1) return `Save ${plural(list.length, 'key')}`;
-  if (!isTyped(first)) return first.target.deleted ? 'Delete' : 'Restore';
+  const deletedCount = list.filter(isDeletion).length;
+  if (deletedCount === list.length) return deletedCount > 1 ? `Delete ${plural(deletedCount, 'key')}` : 'Delete';
+  if (list.length > 1) return `Save ${plural(list.length - deletedCount, 'key')}${deletedCount > 0 ? ` and delete ${count(deletedCount)}` : ''}`;
+  if (!isTyped(first)) return 'Restore';
   return first.base.deleted ? 'Create' : 'Save';
 }
 
@@ -77,7 +80,7 @@ export function createDrafts(access, review, { changed, saved, open, showConflic
       verb: isSaving ? 'Saving\u2026' : hasConflict ? 'Show the conflict' : verb,
       cancel: isOne ? discardTextOf(first) : '',
       isSaving,
-      isDanger: !hasConflict && list.some(({ target }) => target?.deleted),
+      isDanger: !hasConflict && list.some(isDeletion),
       hasWithheld: list.some((draft) => !draft.theirs && !isShown(draft)),
     };
   }
@@ -103,7 +106,8 @@ export function createDrafts(access, review, { changed, saved, open, showConflic
     const others = list.filter((draft) => draft !== current());
     byId('drafts').hidden = others.length === 0;
     setText(byId('drafts-lead'), `${plural(list.length, 'unsaved draft')}:`);
-    keep(byId('drafts-links'), list, (draft) => draft.link, (draft) => element('a', { href: draft.link }), (node, draft) => setText(node, nameOf(draft)));
+    const labelOf = (draft) => `${nameOf(draft)}${isDeletion(draft) ? ' (to delete)' : ''}`;
+    keep(byId('drafts-links'), list, (draft) => draft.link, (draft) => element('a', { href: draft.link }), (node, draft) => setText(node, labelOf(draft)));
     byId('discarded').hidden = discarded === null;
     if (discarded === null) return;
     const isBlocked = drafts.has(discarded.link) && hasWork(drafts.get(discarded.link));
@@ -165,8 +169,10 @@ export function createDrafts(access, review, { changed, saved, open, showConflic
     const retyped = list.filter((draft, i) => isRetyped(draft, i) && hexOf(draft) === written.keys[i].hex);
     retyped.forEach((draft) => Object.assign(draft, { base: written.keys[list.indexOf(draft)].after, theirs: null }));
     [job.message, doubted, discarded] = ['', null, null];
+    // An untouched form behind the review would come back, and hide the result.
+    const untouched = review.isOf(job) && current() && !hasWork(current()) ? [current()] : [];
     review.close(job);
-    end(list.filter((draft, i) => !retyped.includes(draft) && hexOf(draft) === written.keys[i].hex));
+    end([...untouched, ...list.filter((draft, i) => !retyped.includes(draft) && hexOf(draft) === written.keys[i].hex)]);
     saved(written);
   }
 

@@ -6,6 +6,7 @@ import { byId, setAttributes, setText } from './dom.js';
 import { UNKNOWN, count, duration, plural, revisionText } from './format.js';
 import { REPORTS, folderEnds, folderLink, foldersOf, keyLink, nameOfHex, percentEncoded, visible } from './names.js';
 import { fetchBody, session } from './requests.js';
+import { reveal } from './reveal.js';
 import { createTable } from './table.js';
 
 const TURNS = '/.phalanx-mirror-turns/'; // its keys are no reports
@@ -41,7 +42,7 @@ function untriedText(rejecter, cause) {
   return `not tried, because ${visible(host)} ${CAUSES.get(copiedCause ?? cause)?.reason ?? 'has rejected it'}`;
 }
 
-const unknown = (output) => ({ state: { ...OPEN, text: 'unknown' }, output });
+const unknown = (remark) => ({ state: { ...OPEN, text: 'unknown' }, remark });
 
 function parseOrNull(text) {
   try {
@@ -52,13 +53,13 @@ function parseOrNull(text) {
 }
 
 // Only a mirror that has loaded a revision, or is loading one, has a `lag`, and only if the user may read its folder.
-function judged(state, output, lag) {
+function judged(state, words, lag) {
   if (['recent', 'overdue'].includes(lag)) {
     const advice = 'the folder has changed since; check that the mirror runs, and may read the folder and write its report';
-    return { state: { ...BEHIND, text: `behind: ${state.text}` }, output: advice };
+    return { state: { ...BEHIND, text: `behind: ${state.text}` }, remark: advice };
   }
   const isUnchecked = state.rank === GOOD.rank && !lag;
-  return { state: isUnchecked ? { ...state, tone: null, mark: OPEN.mark, title: 'not compared with the folder' } : state, output };
+  return { state: isUnchecked ? { ...state, tone: null, mark: OPEN.mark, title: 'not compared with the folder' } : state, ...words };
 }
 
 function reportOf({ value, has_lease: hasLease, lag }) {
@@ -71,7 +72,8 @@ function reportOf({ value, has_lease: hasLease, lag }) {
   const isUntried = name === 'rejected' && typeof rejecter === 'string';
   const ownText = (name === 'rejected' && CAUSES.get(cause)?.text) || state.text;
   const text = isUntried ? untriedText(rejecter, cause) : ownText.replace('#', revisionText(target));
-  return { ...judged({ ...state, text }, output, lag), lag, isUntried, takesTurns: Boolean(group), keys, revision, atMs: Number.isInteger(atMs) ? atMs : null };
+  const words = ['pending', 'duplicate'].includes(name) ? { remark: output } : { output }; // only the output of a command may quote a value
+  return { ...judged({ ...state, text }, words, lag), lag, isUntried, takesTurns: Boolean(group), keys, revision, atMs: Number.isInteger(atMs) ? atMs : null };
 }
 
 function rowOf(item) {
@@ -91,7 +93,7 @@ const COLUMNS = [
   { name: 'revision', head: 'in place', isNumber: true, isKept: true, cell: ({ revision }) => (revision ? revisionText(revision) : UNKNOWN) },
   { name: 'state', head: 'state', cell: ({ state }) => state },
   { name: 'age', head: 'age', title: 'of the verdict', isNumber: true, cell: ({ ageMs }) => duration(ageMs) },
-  { name: 'output', head: 'last output', cell: ({ output }) => visible(output, '\n\t') || UNKNOWN },
+  { name: 'output', head: 'last output', cell: ({ output, remark }) => visible(output ?? remark, '\n\t') || UNKNOWN },
 ];
 
 const hasFailed = ({ state, isUntried }) => state.rank === BAD.rank && !isUntried;
@@ -149,11 +151,12 @@ const isInSubfolder = (place, { prefix }) => foldersOf(place.hex).some((folder) 
 // ---- The table
 
 // A stale report loses the mark that says that all is well.
-function asShown(row, { nowMs, isStale }) {
+function asShown(row, { nowMs, isStale }, isWithheld) {
   const state = isStale ? { ...row.state, text: `stale: ${row.state.text}` } : row.state;
   return {
     ...row,
     state: isStale && hasLoaded(row) ? { ...state, tone: null, mark: OPEN.mark } : state,
+    output: isWithheld && row.output ? 'not shown' : row.output,
     ageMs: row.atMs ? Math.max(0, nowMs - row.atMs) : null,
   };
 }
@@ -189,13 +192,16 @@ export function createMirrors(present) {
   let reports = [];
   let remark = '';
   let isExpanded = false;
+  let isOutputShown = false;
 
   // Returns the note.
   function draw() {
     const now = present();
-    const rows = reports.map((row) => asShown(row, now)).sort(worstFirst);
+    const isWithheld = !isOutputShown && !reveal.showsAll();
+    const rows = reports.map((row) => asShown(row, now, isWithheld)).sort(worstFirst);
     const isShort = rows.length <= FOLDED_ROWS_MAX;
     update(isShort || isExpanded ? rows : rows.filter((row) => !hasLoaded(row)).slice(0, FOLDED_ROWS_MAX));
+    byId('mirrors-show').hidden = !isWithheld || !rows.some(({ output }) => output);
     toggle.hidden = isShort;
     setText(toggle, isExpanded ? 'Show fewer' : `Show all ${count(rows.length)} mirrors`);
     setAttributes(toggle, { 'aria-expanded': String(isExpanded) });
@@ -211,6 +217,10 @@ export function createMirrors(present) {
     isExpanded = !isExpanded;
     draw();
   });
+  byId('mirrors-show').addEventListener('click', () => {
+    isOutputShown = true;
+    draw();
+  });
   return {
     ids: ['mirrors'],
     fetch: fetchHosts,
@@ -221,6 +231,9 @@ export function createMirrors(present) {
       return draw();
     },
     redraw,
+    hideOutput() {
+      isOutputShown = false;
+    },
     isInGrace: () => !byId('mirrors').hidden && reports.some(isInGrace),
   };
 }

@@ -121,14 +121,18 @@ export function createOutcome(undone) {
 
   return {
     see: rollout.see,
+    followSwitch: rollout.followSwitch,
     // Undo then follows the key's link. It does not get the focus itself, or a second Enter would undo the change.
     focus: () => byId('outcome-text').focus({ preventScroll: true }),
     /** @param {import('./commit.js').Written} written */
     saved(written) {
-      const { keys, revision, isOwn } = written;
+      const { revision, isOwn } = written;
+      const { put, deleted } = Object.groupBy(written.keys, ({ after }) => (after.deleted ? 'deleted' : 'put'));
+      const keys = put ?? deleted;
+      const links = [...linksTo(keys), ...(put && deleted ? [isOwn ? ' and deleted ' : ', and has deleted ', ...linksTo(deleted)] : [])];
       const options = { offer: () => undo(written), revision };
-      if (isOwn) say(verbOf(keys), linksTo(keys), ` in revision ${revision}.`, options);
-      else say('The change is applied to', linksTo(keys), `. ${describeChange(keys[0].after)}`, options);
+      if (isOwn) say(verbOf(keys), links, ` in revision ${revision}.`, options);
+      else say('The change is applied to', links, `. ${describeChange(keys[0].after)}`, options);
     },
     /** @type {(result: import('./rollback.js').Result, offer: () => void) => void} */
     rolledBack({ hex, at, until, revision, differing, author }, offer) {

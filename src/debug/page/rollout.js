@@ -6,6 +6,7 @@ import { byId, element, setAttributes } from './dom.js';
 import { count, plural } from './format.js';
 import { visible } from './names.js';
 import { fetchRollout } from './requests.js';
+import { reveal } from './reveal.js';
 
 // The bar stays on the screen, so it must not grow with the fleet.
 const NAMES_MAX = 3;
@@ -25,19 +26,19 @@ function namesOf(hosts) {
 
 // The first host that has failed by itself has the reason. One that waits says why.
 function describeHosts({ total, loaded, hosts }) {
-  const [failed, untried, unknown, trying, waiting] = ['failed', 'untried', 'unknown', 'trying', 'waiting']
+  const [failed, untried, unknown, trying, waiting, left] = ['failed', 'untried', 'unknown', 'trying', 'waiting', 'left']
     .map((state) => hosts.filter((host) => host.state === state));
   const [worst] = [...failed, ...untried, ...unknown];
-  const lists = { 'Also failed': failed.filter(({ name }) => name !== worst.name), 'Trying it': trying, 'No verdict yet': waiting };
+  const lists = { 'Also failed': failed.filter(({ name }) => name !== worst.name), 'Trying it': trying, 'No verdict yet': waiting, 'Gone since': left };
   const sentences = [
     worst && `${visible(worst.name)}: ${visible(worst.phrase)}.`,
     `${count(loaded)} of ${plural(total, 'host')} loaded the change.`,
     ...Object.entries(lists).map(([lead, some]) => some.length > 0 && `${lead}: ${namesOf(some)}.`),
   ];
-  return { text: sentences.filter(Boolean).join(' '), output: worst?.output };
+  return { text: sentences.filter(Boolean).join(' '), output: worst?.output, remark: worst?.remark };
 }
 
-// Returns { text, output, tone, isFinal }. Without a text, the bar says nothing about hosts.
+// Returns { text, output, remark, tone, isFinal }. Without a text, the bar says nothing about hosts.
 function viewOf(rollout, { hadHosts, wasLoaded }) {
   const { outcome, total, problem, left_out: leftOut } = rollout;
   if (!total && leftOut) {
@@ -47,20 +48,32 @@ function viewOf(rollout, { hadHosts, wasLoaded }) {
   if (!total && !hadHosts) return { isFinal: outcome in OBSTACLES };
   if (problem) return { text: `The hosts' reports could not be read: ${problem}.`, tone: 'open' };
   if (OBSTACLES[outcome]) return { text: OBSTACLES[outcome], tone: wasLoaded ? 'open' : 'failed', isFinal: true };
-  return { ...describeHosts(rollout), tone: outcome === 'failing' ? 'failed' : outcome };
+  const hasLostHost = outcome === 'loaded' && rollout.hosts.length > 0; // that is no failure, but its program may have died
+  return { ...describeHosts(rollout), tone: hasLostHost ? 'open' : outcome === 'failing' ? 'failed' : outcome };
 }
 
 export function createRollout() {
   let followed = null; // { revision, hadHosts, wasLoaded, isAsking, askedState }
   let present = null;
+  let view = {};
+  let isOutputShown = false; // it may quote a value
   let drawn = ''; // a screen reader would repeat the same text
 
-  function draw({ text = '', output = '', tone = null }) {
+  function draw() {
+    const { text = '', output = '', remark = '', tone = null } = view;
+    const isWithheld = output !== '' && !isOutputShown && !reveal.showsAll();
+    const details = isWithheld ? '' : output || remark;
     setAttributes(byId('outcome'), { 'data-hosts': tone });
-    if (drawn === text + output) return;
-    drawn = text + output;
-    const lines = [text && element('span', {}, text), output && element('samp', { tabindex: 0 }, visible(output, '\n\t'))];
+    byId('outcome-show').hidden = !isWithheld;
+    if (drawn === text + details) return;
+    drawn = text + details;
+    const lines = [text && element('span', {}, text), details && element('samp', { tabindex: 0 }, visible(details, '\n\t'))];
     byId('outcome-hosts').replaceChildren(...lines.filter(Boolean));
+  }
+
+  function showOutput(isShown) {
+    isOutputShown = isShown;
+    draw();
   }
 
   // Each report is a write, so nothing is new while the store stays as it is.
@@ -70,17 +83,21 @@ export function createRollout() {
     Object.assign(change, { isAsking: true, askedState: present });
     const rollout = await fetchRollout(change.revision).catch(({ status, message }) => (status ? { outcome: 'unknown' } : { problem: message }));
     if (change !== followed) return;
-    const view = viewOf(rollout, change);
-    Object.assign(change, { isAsking: false, hadHosts: Boolean(view.text), wasLoaded: view.tone === 'loaded' }, rollout.problem && { askedState: undefined });
+    view = viewOf(rollout, change);
+    Object.assign(change, { isAsking: false, hadHosts: Boolean(view.text), wasLoaded: rollout.outcome === 'loaded' }, rollout.problem && { askedState: undefined });
     if (view.isFinal) followed = null;
-    draw(view);
+    draw();
   }
 
+  byId('outcome-show').addEventListener('click', () => showOutput(true));
+
   return {
+    followSwitch: () => showOutput(false),
     /** @param {?number} revision  of a write; null: the bar is about none */
     follow(revision) {
       followed = revision && { revision };
-      draw({});
+      view = {};
+      showOutput(false);
       ask();
     },
     /** @param {import('./data.js').State} state */

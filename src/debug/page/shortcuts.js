@@ -4,7 +4,10 @@ import { byId } from './dom.js';
 
 const isField = (node) => node.matches('input:not([type=checkbox]), textarea, select');
 
-/** @param {Object<string, string>} shortcuts  the ID of the control for each key */
+/**
+ * @param {Object<string, string>} shortcuts  the ID of the control for each key
+ * @returns {() => void} call it when the user may begin to type before the field is there
+ */
 export function listenForShortcuts(shortcuts) {
   // An update may remove the field under the user's fingers. So typing lasts until the user leaves the field.
   let isTyping = false;
@@ -23,4 +26,5 @@ export function listenForShortcuts(shortcuts) {
   document.addEventListener('click', ({ target }) => { isTyping = isField(target); }, { capture: true });
   for (const type of ['focusin', 'input']) document.addEventListener(type, ({ target }) => { isTyping ||= isField(target); });
   window.addEventListener('hashchange', () => { isTyping = false; });
+  return () => { isTyping = true; };
 }
