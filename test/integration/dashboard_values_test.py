@@ -18,7 +18,8 @@ RECORD_RESPONSES = """((real) => {
     window.received = '';
     window.fetch = async (url, options) => {
         const response = await real(url, options);
-        if (!url.includes('debug/events')) received += await response.clone().text();
+        const text = url.includes('debug/events') ? '' : await response.clone().text();
+        received += text;  // after the wait, in which it may have changed
         return response;
     };
 })(fetch)"""
