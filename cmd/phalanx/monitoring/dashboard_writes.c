@@ -69,10 +69,10 @@ static const char *take_write(struct cli_page_writes *w, struct json_object *obj
     return nullptr;
 }
 
+/* The tokener is not strict, because json-c 0.18 then refuses every byte beyond ASCII. */
 bool cli_page_writes_parse(struct cli_page_writes *w, struct bytes body) {
     struct json_tokener *tokener = json_tokener_new();
     CHECK(tokener != nullptr && body.len <= LARGE_REQUEST_BYTES_MAX);
-    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT);
     struct json_object *list =
         json_tokener_parse_ex(tokener, (const char *)body.data, (int)body.len);
     size_t count = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
