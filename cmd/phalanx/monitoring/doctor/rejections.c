@@ -39,6 +39,13 @@ static bool is_first_rejection(const struct mirror_hosts *all, size_t index) {
     return true;
 }
 
+/* A leader takes a moment to notice that it has lost its quorum. */
+static void add_unread(struct doctor *d) {
+    struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "rejected", "");
+    failure_print(&p->text, "the hosts' reports could not be read, so a rejected change may stand");
+    failure_print(&p->action, "run `phalanx mirrors` once the cluster serves reads");
+}
+
 void doctor_check_rejections(struct doctor *d, struct cli_caller *caller) {
     struct mirror_hosts all = {};
     enum mirror_visibility visibility;
@@ -47,7 +54,11 @@ void doctor_check_rejections(struct doctor *d, struct cli_caller *caller) {
     cli_caller_hurry(caller);
     cli_caller_expect(caller, RPC_UNAUTHENTICATED);  /* the other checks need no login */
     cli_caller_expect(caller, RPC_INVALID_ARGUMENT); /* as etcd's API says it */
+    cli_caller_expect(caller, RPC_UNAVAILABLE);
+    cli_caller_expect(caller, RPC_DEADLINE_EXCEEDED);
     enum cli_exit end = mirror_hosts_read_visible(&all, caller, "doctor", &visibility);
+    if (cli_exit_is_outage(end))
+        add_unread(d);
     for (size_t i = 0; end == CLI_EXIT_OK && i < all.count; i++)
         if (is_first_rejection(&all, i))
             add_rejection(d, all.hosts[i]);
