@@ -90,7 +90,8 @@ def the_focus_stays_in_its_panel_when_the_page_updates(story):
     lost = cluster.others(leader)[0]
     browser = look_at(story, leader)
     lost.kill()
-    browser.wait("Boolean(document.querySelector('#findings a'))", "a second finding")
+    # Before a member's first report, the finding is that it does not report.
+    browser.wait("document.querySelector('#findings a')?.textContent.includes('unreachable')", "a second finding")
     focused = browser.evaluate("document.querySelector('#findings a').focus(), document.activeElement.textContent")
     expect("unreachable" in focused, focused)
     lost.launch()
