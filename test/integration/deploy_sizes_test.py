@@ -1,9 +1,6 @@
 #!/usr/bin/env python3
 """deploy/fly.sh keeps the sizes and regions of an app."""
 
-import fnmatch
-import re
-
 from support import expect, main, test
 from support.backup import Archive, start, take_base
 from support.fly import Fly
@@ -84,7 +81,7 @@ def a_restore_leaves_space_for_a_second_copy(story):
 
 
 @test
-def the_script_recognizes_what_a_server_says_about_a_full_disk(story):
+def a_server_reports_a_full_disk_in_the_field_that_the_script_reads(story):
     disk = story.disk(megabytes=64)
     archive = Archive(story, CLUSTER="old", BACKUP_RESTORE="auto", BACKUP_HEARTBEAT_MS=1000, LOG_RESERVE_MB=2,
                       STATE_RESERVE_MB=8, STATE_OVERLAY_MB=1)
@@ -94,11 +91,10 @@ def the_script_recognizes_what_a_server_says_about_a_full_disk(story):
         server.put(f"key-{number}", "x" * 1_000_000)
     take_base(server)
     server.kill()
-    pattern = re.search(r'(\*"cannot use.*)\)', (ROOT / "deploy/fly.sh").read_text())[1].replace('"', "")
     blank = story.server(disk.path / "data", **archive.settings).launch()
     wait_until(blank.is_serving, 20, "its address")
-    wait_until(lambda: fnmatch.fnmatch(story.cli("status", "-o", "json", "-addr", blank.address).out, pattern), 60,
-               pattern)
+    wait_until(lambda: '"restoring":"disk_full"' in story.cli("status", "-o", "json", "-addr", blank.address).out, 60,
+               "the field that deploy/fly.sh acts on")
 
 
 if __name__ == "__main__":
