@@ -177,7 +177,7 @@ def the_switch_lasts_for_its_tab_and_hides_everything_again(story):
     flip_switch(tab)
     tab.see("#values", "tulip_new")
     tab.evaluate("window.isOld = true, location.reload()")
-    tab.wait("!window.isOld && document.body.innerText.includes('tulip_old')", "the values after a reload")
+    tab.wait("!window.isOld && document.body?.innerText.includes('tulip_old')", "the values after a reload")
     for go in (lambda: None, lambda: tab.review_rollback(revision), lambda: tab.select("app/pw")):
         go()
         tab.see("#data .diff", "tulip_old")
