@@ -23,8 +23,8 @@ def start_dashboard(story, address, *words, **environment):
 
 def show_values(browser):
     """Turns the switch on, also if the page's modules have not run yet."""
-    browser.evaluate("sessionStorage.setItem('shows-values', true);"
-                     " ((box) => box?.checked || box?.click())(document.getElementById('show-values'))")
+    browser.evaluate("((box) => { sessionStorage.setItem('shows-values', true); box?.checked || box?.click(); })"
+                     "(document.getElementById('show-values'))")
 
 
 def visible(selector):
