@@ -65,7 +65,7 @@ class Fleet:
             host.run("install -D /dev/stdin /usr/share/phalanx/confirm-reload", SCRIPT.read_text())
         self.first.run(CREATE_REPOSITORY)
         users = next(text for _, _, text in GUIDE if "phalanx invite ci" in text)
-        self.first.run(AS_ROOT + users + self.printed("Roll out to nginx or HAProxy"))
+        self.first.run(AS_ROOT + self.adapted(users))
         self.first.run(self.printed("The pipeline"))
         self.pipeline = self.adapted(next(text for _, name, text in GUIDE if name == "deploy.sh"))
         for host in self.hosts:

@@ -47,11 +47,11 @@ def the_guides_invite_their_users_in_the_order_of_the_index_on_one_cluster(story
     session = Session(story, clients())
     session.run(ROOT / "docs/use.md")
     names = re.findall(r"(?m)^\| \[.*?\]\(([\w-]+\.md)\)", INDEX.read_text())
-    invitations = [line for name in names for language, word, text in blocks(INDEX.with_name(name))
-                   for line in text.splitlines(keepends=True)
-                   if (language, word) == ("sh", "") and line.startswith("phalanx invite ")]
-    expect(len(invitations) >= 3, names, invitations)
-    for line in invitations:
+    pages = [*map(INDEX.with_name, names), ROOT / "README.md"]
+    invitations = [line for page in pages for _, _, text in blocks(page)
+                   for line in re.findall(r"(?m)^(?:\$ )?(phalanx invite (?:.*\\\n)*.*\n)", text)]
+    expect(len(invitations) >= 7, names, invitations)
+    for line in invitations:  # for the second time, where use.md has run it
         session.run_block(line)
 
 
@@ -99,8 +99,8 @@ def the_readmes_rollback_keeps_a_new_password(story):
     invite, log, *rollback = Shop.steps("rollback")
     shop.run(invite)
     shop.start_host("web-1", "phalanx run shop/prod/settings shop/prod/secrets -check true -- ./shop")
-    shop.session.run_block("phalanx context save ann ann.env\n")
-    shop.session.run_block("phalanx put shop/prod/settings/TIMEOUT 0 -context ann -wait 1m\n")
+    shop.session.run_block("phalanx context save kim kim.env\n")
+    shop.session.run_block("phalanx put shop/prod/settings/TIMEOUT 0 -context kim -wait 1m\n")
     shop.run(log)
     shop.session.run_block("phalanx put shop/prod/secrets/DB_PASSWORD rotated\n")
     shop.session.run_block("export TIMEOUT=of-the-caller\n")
