@@ -9,8 +9,8 @@ import subprocess
 from support import expect, main, test
 from support.story import ROOT
 
-REAL = ["awk", "bash", "cat", "cksum", "comm", "cut", "dirname", "env", "grep", "mkdir", "rm", "sed", "sha256sum",
-        "sort", "tr", "xargs"]
+REAL = ["awk", "bash", "cat", "cksum", "comm", "cut", "dirname", "env", "grep", "ln", "mkdir", "rm", "sed",
+        "sha256sum", "sort", "tr", "xargs"]
 NO_ROOT = {"id": "echo 1000"}
 
 # By command: its name in messages, its output, the oldest version that serves, and the one before.
@@ -21,7 +21,7 @@ TOOLS = {"gcc": ("GCC 16", "{}", "16", "15"),
          "go": ("Go 1.27", "go version go{} linux/amd64", "1.27", "1.26.9"),
          "node": ("Node.js 26", "v{}", "26.0.0", "24.30.1"),
          "javac": ("Java 25", "javac {}", "25", "21.0.9"),
-         "mvn": ("Maven 3.9", "Apache Maven {} (0123)", "3.10.0", "3.8.7")}
+         "mvn": ("Maven 3.10", "Apache Maven {} (0123)", "3.10.0", "3.9.16")}
 CURRENT = {command: f"echo '{output.format(version)}'" for command, (_, output, version, _) in TOOLS.items()}
 
 # Records each requested package with its checksum from the lock files.
@@ -149,6 +149,19 @@ def the_pinned_go_serves_beside_the_libraries_of_apt(story):
     done, calls = run_on(story, "scripts/setup.sh", "suite", **apt(), **older("go"), micromamba=MICROMAMBA)
     expect(done.returncode == 0 and " go-nocgo=" in calls and " libgrpc-dev " in calls, done, calls)
     expect(not (checkout(story) / "build/pinned/tools").exists())
+    expect("\nmvn " not in calls, calls)
+
+
+@test
+def an_older_maven_downloads_the_current_one(story):
+    maven = r"""case $* in *apache-maven:3.10.3:*)
+        for word; do case $word in -DoutputDirectory=*) bin=${word#*=}/apache-maven-3.10.3/bin ;; esac; done
+        mkdir -p $bin; printf '#!/bin/sh\necho Apache Maven 3.10.3\n' >$bin/mvn; /bin/chmod +x $bin/mvn ;;
+        *) echo Apache Maven 3.9.16 ;;
+    esac"""
+    for downloads in 1, 0:
+        done, calls = run_on(story, "scripts/setup.sh", "java", **apt(), mvn=maven, micromamba=MICROMAMBA)
+        expect(done.returncode == 0 and calls.count("dependency:unpack") == downloads, done, calls)
 
 
 @test
