@@ -106,7 +106,7 @@ static enum cli_exit print_compacted(struct history *h) {
     enum cli_exit end = keep_current(h);
     if (end == CLI_EXIT_OK && h->count > 0) { /* the oldest version may lack its origin */
         const struct kv_event oldest = h->versions->event;
-        end = cli_origins_visit(past->caller, "history", &oldest, 1, keep, h, &(size_t){0});
+        end = cli_origins_visit(past->caller, "history", &oldest, 1, keep, h);
     }
     past->has_result = h->count > 0 || (end == CLI_EXIT_OK && cli_past_has_changes(past));
     if (end == CLI_EXIT_OK)

@@ -62,8 +62,8 @@ static void tell(void *context, const struct kv_event *event, const struct kv_or
 static size_t tell_with_origins(struct watch *watch, const struct kv_event *events, size_t count) {
     size_t told = 0;
     do
-        watch->end = cli_origins_visit(watch->origin_caller, watch->invocation->command->name,
-                                       events, count, tell, watch, &told);
+        watch->end = cli_origins_visit_some(watch->origin_caller, watch->invocation->command->name,
+                                            events, count, tell, watch, &told);
     while (cli_exit_is_outage(watch->end));
     return told;
 }

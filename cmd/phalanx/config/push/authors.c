@@ -47,12 +47,10 @@ static enum cli_exit read_users(struct push_authors *a, struct cli_changes *c,
     struct kv_event *events = calloc(c->count, sizeof *events);
     CHECK(events != NULL);
     size_t count = list_last_changes(c, events);
-    enum cli_exit end = CLI_EXIT_OK;
-    for (size_t i = 0, visited = 0; i < count && end == CLI_EXIT_OK; i += visited) {
+    if (count > 0)
         cli_caller_expect(caller, RPC_UNIMPLEMENTED);
-        end = cli_origins_visit(caller, c->source->command, &events[i], count - i, note_user,
-                                &search, &visited);
-    }
+    enum cli_exit end =
+        cli_origins_visit(caller, c->source->command, events, count, note_user, &search);
     free(events);
     return cli_caller_code(caller) == RPC_UNIMPLEMENTED ? CLI_EXIT_OK : end;
 }

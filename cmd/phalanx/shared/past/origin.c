@@ -16,9 +16,9 @@ static bool shares_origin(const struct kv_event *event) {
     return event->item.mod_revision != 0 && event->item.mod_revision == event[-1].item.mod_revision;
 }
 
-enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
-                                const struct kv_event *events, size_t count,
-                                cli_origin_visit *visit, void *context, size_t *ret_count) {
+enum cli_exit cli_origins_visit_some(struct cli_caller *caller, const char *command,
+                                     const struct kv_event *events, size_t count,
+                                     cli_origin_visit *visit, void *context, size_t *ret_count) {
     struct kv_key_change changes[KV_ORIGINS_MAX];
     struct kv_request request = {.operation = KV_ORIGINS, .changes = changes};
     struct kv_response response;
@@ -45,6 +45,16 @@ enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
     }
     *ret_count = taken;
     return CLI_EXIT_OK;
+}
+
+enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
+                                const struct kv_event *events, size_t count,
+                                cli_origin_visit *visit, void *context) {
+    enum cli_exit end = CLI_EXIT_OK;
+    for (size_t i = 0, visited = 0; i < count && end == CLI_EXIT_OK; i += visited)
+        end = cli_origins_visit_some(caller, command, &events[i], count - i, visit, context,
+                                     &visited);
+    return end;
 }
 
 /* ---- Printing ------------------------------------------------------------------------------ */

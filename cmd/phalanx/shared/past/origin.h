@@ -5,13 +5,17 @@
 #include "base/json.h"
 #include "phalanx/client/caller.h"
 
-/* Visits the events with their origins, as many as one request covers; `ret_count` is that number.
- * Returns as cli_caller_kv() does. */
+/* Visits the events with their origins. Returns as cli_caller_kv() does. */
 typedef void cli_origin_visit(void *context, const struct kv_event *event,
                               const struct kv_origin *origin);
 enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
                                 const struct kv_event *events, size_t count,
-                                cli_origin_visit *visit, void *context, size_t *ret_count);
+                                cli_origin_visit *visit, void *context);
+
+/* The same for as many events as one request covers; `ret_count` is that number. */
+enum cli_exit cli_origins_visit_some(struct cli_caller *caller, const char *command,
+                                     const struct kv_event *events, size_t count,
+                                     cli_origin_visit *visit, void *context, size_t *ret_count);
 
 /* Who made a change: USER@ADDRESS, ADDRESS, or what ended the lease. Returns `ret_text`. */
 #define CLI_CLIENT_BYTES (KEY_BYTES_MAX + 64)
