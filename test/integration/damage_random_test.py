@@ -1,6 +1,6 @@
 """Random damage to the files of one node of three, one after the other: pages, bytes and lengths, while
 it is stopped or while it runs. It never answers wrongly, says in its log what it found, and is whole
-again by itself within a minute.
+again by itself within a minute. Only a corrupt start-up record needs an operator, whom the log advises.
 
 A few rounds here; PHALANX_ROUNDS=200 for a long run."""
 
@@ -112,9 +112,8 @@ def damage_length(random, file, size):
     return f"length {length} of {size}"
 
 
-def damage(random, node):
+def damage(random, node, path):
     """Mostly where something is written: the files are longer than that."""
-    path = random.choice(files_of(node))
     with open(path, "r+b") as file:
         size = os.path.getsize(path)
         if random.random() < 0.9:
@@ -137,12 +136,29 @@ def is_whole(cluster, node):
             status.applied_index == other.applied_index and status.state_hash == other.state_hash)
 
 
-def one_round(story, cluster, node, number):
+def follow_the_advice(node, damaged):
+    """A node does not guess its start-up record. It may find the damage only in a later round."""
+    record = node.data_dir / "startup"
+    expect(node.exit_status() == 12 and record in damaged and
+           f"{record} is corrupt. Delete that file" in node.log().splitlines()[-1], "it ended:", node.log()[-3000:])
+    record.unlink()
+    damaged.remove(record)
+    node.launch()
+
+
+def one_round(story, cluster, node, number, damaged):
+    def has_recovered():
+        if not node.is_running():
+            follow_the_advice(node, damaged)
+        return is_whole(cluster, node)
+
     is_running = story.random.random() < 0.5
     if not is_running:
         expect(node.terminate() == 0)
     story.plans_corruption = True
-    what = damage(story.random, node)
+    path = story.random.choice(files_of(node))
+    damaged.add(path)
+    what = damage(story.random, node, path)
     began = time.monotonic()
     if not is_running:
         node.launch()
@@ -151,7 +167,7 @@ def one_round(story, cluster, node, number):
     insist(lambda: leader.client().put("round", str(number), timeout=20))
     time.sleep(1)  # damage to a running node may take its time to show
     try:
-        wait_until(lambda: is_whole(cluster, node), 60, f"that {node.name} is whole after {what}")
+        wait_until(has_recovered, 60, f"that {node.name} is whole after {what}")
     finally:
         reader.stop()
     expect(node.is_running(), "it ended:", node.log()[-3000:])
@@ -166,8 +182,9 @@ def a_node_survives_any_damage_to_its_files(story):
     for number in range(KEYS):
         insist(lambda: client.put(key_of(number), value_of(number), timeout=30))
     node = cluster["b"]
+    damaged = set()
     for number in range(1, story.rounds(6) + 1):
-        one_round(story, cluster, node, number)
+        one_round(story, cluster, node, number, damaged)
 
 
 if __name__ == "__main__":
