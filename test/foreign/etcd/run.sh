@@ -32,6 +32,8 @@ copy_tests() {
     # A write on a partitioned member ends with "no leader" instead of a timeout; see docs/reference/etcd.md.
     sed -i '/^func isErrorExpected/,/^}/s/return /&errors.Is(err, rpctypes.ErrNoLeader) || /' \
         integration/clientv3/connectivity/network_partition_test.go
+    # A snapshot has the storage version of 3.6, so that both releases can restore it.
+    sed -i 's/resp.Version != "3.7.0"/resp.Version != "3.6.0"/' integration/clientv3/maintenance_test.go
     # In etcd's repository its other modules are beside this one.
     for module in $(sed -n 's/^\t\(go.etcd.io[^ ]*\) => .*/\1/p' go.mod); do
         go mod edit -dropreplace="$module"
@@ -45,16 +47,6 @@ build_tests() {
     for package in "${packages[@]}"; do
         GOFLAGS=-mod=mod nice go test -vet=off -c -o "$(program_of "$package")" "./integration/$package"
     done
-}
-
-# etcd itself, which goes on with what Phalanx had.
-build_programs() {
-    mkdir -p "$work/programs"
-    cd "$work/programs"
-    [ -f go.mod ] || go mod init programs 2>/dev/null
-    go get go.etcd.io/etcd/{server,etcdctl,etcdutl}/v3@"$version"
-    nice go build -o "$work/bin/etcd" go.etcd.io/etcd/server/v3
-    nice go build -o "$work/bin/" go.etcd.io/etcd/{etcdctl,etcdutl}/v3
 }
 
 list_tests() {
@@ -89,5 +81,5 @@ list_tests | grep -E -- "${1:-.}" | grep -vwFf <(sed -n 's/^\([^# ][^ ]*\).*/\1/
     xargs -r -P 8 -L 1 bash -c 'run_test "$@"' run_test | tee "$work/results"
 echo "etcd-tests: $(grep -c '^PASS' "$work/results") passed, $(grep -c '^SKIP' "$work/results") skipped," \
     "$(grep -c '^FAIL' "$work/results") failed; logs are in $work/logs"
-[ $# -gt 0 ] || (build_programs && PATH=$work/bin:$PATH python3 "$here/move_back_test.py")
+[ $# -gt 0 ] || (etcd=$("$here/../tools.sh" etcd) && PATH=$etcd:$PATH python3 "$here/move_back_test.py")
 ! grep -q '^FAIL' "$work/results"

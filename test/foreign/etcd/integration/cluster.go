@@ -196,6 +196,7 @@ func newMember(t testutil.TB, c *Cluster, number int) *Member {
 	m.Name = fmt.Sprintf("m%d", number)
 	m.DataDir = filepath.Join(t.TempDir(), m.Name)
 	m.TickMs, m.ElectionTicks = tickMs, ElectionTicks
+	m.MaxRequestBytes = c.Cfg.MaxRequestBytes
 	m.Logger = zaptest.NewLogger(t).Named(m.Name)
 	m.Server = &node{member: m, address: freeAddress(), http: freeAddress(), ended: make(chan struct{})}
 	scheme := "http"
@@ -282,6 +283,12 @@ func (m *Member) settings() []string {
 	if operations := m.cluster.Cfg.MaxTxnOps; operations > 0 {
 		settings = append(settings, fmt.Sprintf("TXN_OPS_MAX=%d", operations))
 	}
+	if m.MaxRequestBytes > 0 {
+		settings = append(settings, fmt.Sprintf("REQUEST_BYTES_MAX=%d", m.MaxRequestBytes))
+	}
+	if interval := m.cluster.Cfg.WatchProgressNotifyInterval; interval > 0 {
+		settings = append(settings, fmt.Sprintf("WATCH_PROGRESS_MS=%d", interval.Milliseconds()))
+	}
 	if info := m.ClientTLSInfo; info != nil {
 		var ciphers []string
 		for _, id := range info.CipherSuites {
@@ -309,7 +316,8 @@ func (m *Member) waitUntilItListens() error {
 	return errors.New(m.Name + " does not listen")
 }
 
-func (m *Member) Stop(testutil.TB) { m.end(syscall.SIGTERM) }
+// As in etcd's harness, a leader that stops does not transfer its leadership.
+func (m *Member) Stop(testutil.TB) { m.end(syscall.SIGKILL) }
 
 func (m *Member) Close() { m.end(syscall.SIGTERM) }
 
@@ -395,6 +403,7 @@ func (m *Member) withEachLink(others []*Member, do func(Bridge)) {
 
 // The value of the first line that begins with the name and has all labels.
 func (m *Member) Metric(name string, labels ...string) (string, error) {
+	time.Sleep(time.Second) // a node's metrics can be that old
 	response, err := http.Get(m.URL() + "/metrics")
 	if err != nil {
 		return "", err
