@@ -111,6 +111,13 @@ static bool has_lost_its_majority(struct world *w, const struct machine *survivo
     return 2 * running <= voters;
 }
 
+static bool has_a_leader(const struct world *w) {
+    for (size_t i = 0; i < w->cluster_count; i++)
+        if (w->clusters[i].leader)
+            return true;
+    return false;
+}
+
 /* A running cluster needs an operator only for a member whose place a newcomer has taken. */
 static bool add_displaced(struct world *w, const struct cluster *cluster) {
     char text[LIFECYCLE_TEXT_BYTES_MAX];
@@ -151,7 +158,10 @@ bool advice_follow(struct world *w) {
     }
     for (size_t i = 0; i < w->machine_count && !w->has_runbooks; i++)
         if (w->machines[i].l && has_lost_its_majority(w, &w->machines[i])) {
-            recover_all(w);
+            if (has_a_leader(w)) /* the others have started a cluster without it */
+                advice_use_flag(w, &w->machines[i], NODE_FLAG_REJOIN);
+            else
+                recover_all(w);
             return true;
         }
     return false;
