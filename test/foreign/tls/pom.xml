@@ -6,6 +6,16 @@
   <properties>
     <maven.compiler.release>25</maven.compiler.release>
   </properties>
+  <dependencyManagement>
+    <dependencies>
+      <!-- The latest release of the series that jetcd uses. -->
+      <dependency>
+        <groupId>io.vertx</groupId>
+        <artifactId>vertx-grpc</artifactId>
+        <version>4.5.35</version>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
   <dependencies>
     <dependency>
       <groupId>io.etcd</groupId>
