@@ -14,6 +14,14 @@
         <artifactId>vertx-grpc</artifactId>
         <version>4.5.35</version>
       </dependency>
+      <!-- gRPC needs Netty 4.2 and Vert.x names 4.1, so Maven would mix their modules. -->
+      <dependency>
+        <groupId>io.netty</groupId>
+        <artifactId>netty-bom</artifactId>
+        <version>4.2.16.Final</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
     </dependencies>
   </dependencyManagement>
   <dependencies>
