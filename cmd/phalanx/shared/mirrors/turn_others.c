@@ -43,9 +43,11 @@ static bool has_vote(const struct mirror_turns *t, const struct mirror_host *hos
            !bytes_equal(host->name, bytes_of_text(t->host.obstacle->record.host));
 }
 
-/* A starting host does not know the revision of a delete, so a report may name a later change. */
+/* A starting host does not know the revision of a delete, so a report may name a later change.
+ * If the folder has changed since the revision `newest`, a report's state is about that change. */
 static enum cli_exit ask_majority(const struct mirror_turns *t, struct cli_caller *caller,
-                                  size_t index, int64_t last_change, bool *ret_runs_newest) {
+                                  size_t index, int64_t newest, int64_t last_change,
+                                  bool *ret_runs_newest) {
     struct mirror_hosts all = {};
     size_t vote_count = 0, newest_count = 0;
     enum cli_exit end = read_reports(t, caller, index, &all);
@@ -54,7 +56,8 @@ static enum cli_exit ask_majority(const struct mirror_turns *t, struct cli_calle
         if (!has_vote(t, all.hosts[i]))
             continue;
         vote_count++;
-        newest_count += report->state == MIRROR_LOADED && report->revision >= last_change;
+        newest_count += report->revision >= last_change &&
+                        (report->state == MIRROR_LOADED || report->target_revision > newest);
     }
     *ret_runs_newest = end == CLI_EXIT_OK && 2 * newest_count > vote_count;
     arena_close(&all.arena);
@@ -90,7 +93,7 @@ enum cli_exit mirror_turns_read_good(struct mirror_turns *t, struct cli_caller *
     bool takes_newest = turn_follows_majority(&t->host);
     enum cli_exit end = CLI_EXIT_OK;
     for (size_t i = 0; takes_newest && i < t->host.folder_count; i++)
-        end = ask_majority(t, caller, i, last_changes[i], &takes_newest);
+        end = ask_majority(t, caller, i, newest, last_changes[i], &takes_newest);
     if (end != CLI_EXIT_OK)
         return end;
     return takes_newest ? read(context, newest, 0, &(uint64_t){0})
