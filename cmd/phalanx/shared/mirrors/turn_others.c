@@ -43,23 +43,19 @@ static bool has_vote(const struct mirror_turns *t, const struct mirror_host *hos
            !bytes_equal(host->name, bytes_of_text(t->host.obstacle->record.host));
 }
 
-/* A starting host does not know the revision of a delete, so a report may name a later change.
- * If the folder has changed since the revision `newest`, a report's state is about that change. */
 static enum cli_exit ask_majority(const struct mirror_turns *t, struct cli_caller *caller,
                                   size_t index, int64_t newest, int64_t last_change,
                                   bool *ret_runs_newest) {
     struct mirror_hosts all = {};
-    size_t vote_count = 0, newest_count = 0;
+    struct turn_poll poll = {.read_revision = newest, .last_change = last_change};
     enum cli_exit end = read_reports(t, caller, index, &all);
     for (size_t i = 0; i < all.count; i++) {
         const struct mirror_report *report = &all.hosts[i]->report;
-        if (!has_vote(t, all.hosts[i]))
-            continue;
-        vote_count++;
-        newest_count += report->revision >= last_change &&
-                        (report->state == MIRROR_LOADED || report->target_revision > newest);
+        if (has_vote(t, all.hosts[i]))
+            turn_poll_add(&poll, report->revision, report->target_revision,
+                          report->state == MIRROR_LOADED);
     }
-    *ret_runs_newest = end == CLI_EXIT_OK && 2 * newest_count > vote_count;
+    *ret_runs_newest = end == CLI_EXIT_OK && turn_poll_favors_newest(&poll);
     arena_close(&all.arena);
     return end;
 }
