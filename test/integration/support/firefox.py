@@ -81,10 +81,11 @@ class Firefox(Browser):
         self._call("browsingContext.navigate", {"context": self._session, "url": url, "wait": "complete"})
 
     def evaluate(self, expression):
-        as_json = f"Promise.resolve({expression}).then((value) => JSON.stringify(value ?? null))"
-        told = self._call("script.evaluate", {"expression": as_json, "target": {"context": self._session},
-                                              "awaitPromise": True})
+        options = {"target": {"context": self._session}, "awaitPromise": True}
+        told = self._call("script.evaluate", {"expression": expression, "resultOwnership": "root", **options})
         expect(told["type"] == "success", expression, told.get("exceptionDetails"))
+        told = self._call("script.callFunction", {"functionDeclaration": "(value) => JSON.stringify(value ?? null)",
+                                                  "arguments": [told["result"]], **options})
         return json.loads(told["result"]["value"])
 
     def resize(self, width, height=900):
