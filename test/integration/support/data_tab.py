@@ -57,9 +57,9 @@ class DataTab(Firefox if os.environ.get("PHALANX_BROWSER") == "firefox" else Bro
                   f"{selector} with the text {text!r}")
 
     def scroll_to(self, node):
-        """Returns the position once it is drawn, because Firefox corrects it by a pixel until then."""
-        return self.evaluate(f"new Promise((done) => {{ {node}.scrollIntoView({{ block: 'end' }});"
-                             " requestAnimationFrame(() => requestAnimationFrame(() => done(scrollY))); })")
+        """Returns the position. That is a whole pixel, because Firefox would round a fraction some time later."""
+        return self.evaluate(f"scrollTo(0, Math.ceil(scrollY + {node}.getBoundingClientRect().bottom - innerHeight));"
+                             " scrollY")
 
     def key(self, *names, control=False):
         for name in names:
