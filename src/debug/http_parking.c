@@ -5,6 +5,7 @@
 
 #include <civetweb_hooks.h>
 
+#include <ctype.h>
 #include <errno.h>
 #include <poll.h>
 #include <semaphore.h>
@@ -63,6 +64,8 @@ static bool has_request(int fd) {
     size_t first = 0; /* empty lines before a request are skipped */
     while (first < (size_t)len && (head[first] == '\r' || head[first] == '\n'))
         first++;
+    if (first < (size_t)len && iscntrl((unsigned char)head[first]))
+        return true; /* no HTTP, but TLS for example. Its client would wait for a response */
     return len == sizeof head || memmem(head + first, (size_t)len - first, "\n\r\n", 3) ||
            memmem(head + first, (size_t)len - first, "\n\n", 2);
 }

@@ -181,10 +181,13 @@ def the_cli_explains_a_frozen_server_with_tls(story):
 
 
 @test
-def the_cli_names_the_http_port_when_tls_gets_no_response(story):
+def the_cli_names_the_http_port_with_and_without_tls(story):
     address = f"127.0.0.1:{Nodes(story, 1, CLUSTER_KEY=OLD).start()[0].debug_port}"
-    wait_until(lambda: "HTTP port" in story.cli("health", "-addr", address, PHALANX_CLUSTER_KEY=OLD).err,
-               60, "the hint")
+    for key in (OLD, ""):
+        for command in (["health"], ["status"], ["doctor"], ["get", "k"]):
+            done = story.cli(*command, "-addr", address, PHALANX_CLUSTER_KEY=key)
+            said = done.out + done.err
+            expect("HTTP port" in said and not re.search("frozen|client certificate", said), done)
 
 
 @test

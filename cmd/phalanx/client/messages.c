@@ -52,6 +52,7 @@ const char *cli_advice_on(const struct cli_advice *advice, enum cli_exit end) {
 
 /* Matches the error texts of the libraries and of etcd, which cannot name the CLI's flags. */
 const char *cli_failure_hint(const struct rpc_outcome *outcome) {
+    static const char frozen_hint[] = " (the server may be frozen or overloaded)";
     static const struct {
         enum rpc_code code;
         const char *words;
@@ -63,14 +64,12 @@ const char *cli_failure_hint(const struct rpc_outcome *outcome) {
         {RPC_UNAVAILABLE, "is not valid for the host name",
          " (-tls-name is missing: a name in the server's certificate)"},
         {RPC_UNAVAILABLE, "wrong version number",
-         " (it speaks no TLS: leave out -tls-cert, -tls-key and -tls-ca, https:// and the cluster "
-         "key)"},
+         " (it speaks no TLS: connect to GRPC_ADDR if this is its HTTP port, or else leave out "
+         "-tls-cert, -tls-key and -tls-ca, https:// and the cluster key)"},
         {RPC_UNAVAILABLE, "http1.x server",
          " (this is the server's HTTP port: connect to GRPC_ADDR)"},
-        {RPC_UNAVAILABLE, "Handshake read failed",
-         " (the server may be frozen or overloaded, or this is its HTTP port and not GRPC_ADDR)"},
-        {RPC_UNAVAILABLE, "timed out before receiving SETTINGS",
-         " (the server may be frozen or overloaded)"},
+        {RPC_UNAVAILABLE, "Handshake read failed", frozen_hint},
+        {RPC_UNAVAILABLE, "timed out before receiving SETTINGS", frozen_hint},
         {RPC_INVALID_ARGUMENT, "etcdserver: user name is empty", login_hint},
         {RPC_UNAUTHENTICATED, "log in first", login_hint},
         {RPC_RESOURCE_EXHAUSTED, "database space exceeded",

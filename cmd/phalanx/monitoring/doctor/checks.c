@@ -54,7 +54,7 @@ static bool is_running(const struct doctor *d, const struct doctor_member *m) {
 /* The usual hint would advise root to leave out a key that only the settings file has. */
 static const char *hint_of(const struct doctor_member *m) {
     if (cli_host_is_local(m->address) && strstr(m->failure.detail, "wrong version number"))
-        return " (the service runs without the cluster key)";
+        return " (the service runs without the cluster key, or this is its HTTP port)";
     return cli_failure_hint(&m->failure);
 }
 
