@@ -143,6 +143,7 @@ def clients_reach_their_nearest_node_and_peers_select_bbr(story):
                         "-tls-key", story.directory / "app.key")
 
     ask("top1.nearest.of", "put", "key", "value")
+    mesh.tell("link", "sin", "jnb", "700", "0", "0", "0")  # to connect takes as long as with a lost packet
     for host, region in (("top1.nearest.of", "sin"), ("machine-ord.vm", "ord"), ("jnb", "jnb")):
         expect(ask(host, "status").startswith(machine(region)), host)
     if has_bbr():

@@ -43,6 +43,7 @@ static void open_channel(struct rpc_client *client) {
         .has_fixed_window = client->use == RPC_USE_RENEWALS ||
                             (client->owns_queue && atomic_load(&has_missed_ping)),
         .is_patient = client->use != RPC_USE_PROBES,
+        .is_probe = client->use == RPC_USE_PROBES,
         .receive_bytes_max = ANSWER_BYTES_MAX,
         .route = client->route[0] != '\0' ? client->route : NULL,
     };

@@ -22,7 +22,8 @@ struct rpc__channel_config {
     /* Waits 20 s for a connection instead of 2 s, and leaves redialing to its owner. A busy server
      * queues TLS handshakes, and a client that gives up only adds another one. */
     bool is_patient;
-    bool is_bulk; /* asks the server for a large window: see protocol.h */
+    bool is_probe; /* its owner reports the first failure to connect */
+    bool is_bulk;  /* asks the server for a large window: see protocol.h */
     /* ip:port to connect to, in place of resolving the address; NULL: none. TLS and the server
      * still get the address. */
     const char *route;
