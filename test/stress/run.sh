@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-cmake --preset asan -DPHALANX_UPB_GENERATOR="$PWD/build/third_party/protoc-gen-upb" >/dev/null
+cmake --preset asan >/dev/null
 cmake --build --preset asan --target phalanx-server -- --quiet
 PHALANX_SERVER=$PWD/build/asan/bin/phalanx-server UBSAN_OPTIONS=print_stacktrace=1 \
     PYTHONDONTWRITEBYTECODE=1 exec test/stress/api_stress.py "$@"

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-cmake --preset tsan -DPHALANX_UPB_GENERATOR="$PWD/build/third_party/protoc-gen-upb" >/dev/null
+cmake --preset tsan >/dev/null
 cmake --build --preset tsan --target phalanx-server -- --quiet
 work=$PWD/build/tsan/threads
 rm -rf "$work"
