@@ -259,6 +259,11 @@ def measure(row_name: str, column_name: str, seed: int) -> Result | None:
     return results[0] if outcome.startswith("ok") else None
 
 
+def measure_all(jobs: list[tuple[str, str, int]], at_once: int) -> dict[tuple[str, str, int], Result | None]:
+    with multiprocessing.get_context("spawn").Pool(at_once, maxtasksperchild=1) as pool:
+        return dict(zip(jobs, pool.starmap(measure, jobs, chunksize=1), strict=True))
+
+
 # ---- The table ----------------------------------------------------------------------------------
 
 def span(texts: list[str]) -> str:
@@ -291,14 +296,15 @@ def main() -> None:
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS))
     parser.add_argument("--columns", nargs="+", choices=COLUMNS, default=["phalanx", "rule", "etcd"])
     parser.add_argument("--repeats", type=int, default=1, help="runs of each cell")
-    parser.add_argument("--jobs", type=int, default=5, help="clusters that run at once")
+    parser.add_argument("--jobs", type=int, default=5, help="clusters that run at once; one on a LAN runs alone")
     given = parser.parse_args()
     if any(COLUMNS[name].previous for name in given.columns) and "PHALANX_PREVIOUS" not in os.environ:
         parser.error("set PHALANX_PREVIOUS to the previous version's server")
     jobs = [(row, column, seed) for row in given.rows for column in given.columns for seed in range(given.repeats)
             if COLUMNS[column].runs(ROWS[row])]
-    with multiprocessing.get_context("spawn").Pool(given.jobs, maxtasksperchild=1) as pool:
-        results = dict(zip(jobs, pool.starmap(measure, jobs, chunksize=1), strict=True))
+    # Several clusters on a LAN saturate the cores, which makes their outages ten times as long.
+    results = (measure_all([job for job in jobs if not ROWS[job[0]].is_lan], given.jobs)
+               | measure_all([job for job in jobs if ROWS[job[0]].is_lan], 1))
     table = Table("seconds without writes, in the worst city", *(COLUMNS[name].title for name in given.columns))
     for row in given.rows:
         table.add(ROWS[row].title, *(
