@@ -10,10 +10,10 @@ from support import expect, main, test
 from support.story import ROOT, require
 
 # Every other target needs a row in scripts/verify_rows.txt, unless a workflow or .ci/run calls it.
-NOT_CHECKS = {"run", "run-native", "cluster", "help", "help-all", "setup", "configure", "programs", "build", "planted",
-              "test-all", "install", "archive", "dist", "clean", "format", "board", "alerts", "metrics-page",
-              "commands-page", "release-programs", "heap-sweep", "flakes", "bench", "bench-dist", "bench-page",
-              "bench-wan", "bench-convert", "accidents"}
+NOT_CHECKS = {"run", "run-native", "cluster", "help", "help-all", "setup", "configure", "generator", "programs",
+              "build", "planted", "test-all", "install", "archive", "dist", "clean", "format", "board", "alerts",
+              "metrics-page", "commands-page", "release-programs", "heap-sweep", "flakes", "bench", "bench-dist",
+              "bench-page", "bench-wan", "bench-convert", "accidents"}
 PARTS_OF_OTHERS = {"test-native", "test-rest-native", "integration", "soak-steady", "containers"}
 ALWAYS = ["ci", "sim", "upgrade", "release-gate"]
 
