@@ -256,7 +256,8 @@ def a_diverged_member_that_is_elected_while_another_is_down_hands_over(story):
 def the_backup_restores_after_a_diverged_leader_is_repaired(story):
     archive = Archive(story)
     cluster = story.cluster(3, **STEADY, **archive.settings).start()
-    wait_until_stored(cluster.leader())
+    for node in cluster:  # a successor that lacks the archived index would refuse the garbled entry as another history
+        wait_until_stored(node)
     odd, other = make_leader_diverge(story, cluster)
     other.put("later", "1")
     problem = expect_reported(story, cluster, odd)
